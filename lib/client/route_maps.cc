@@ -17,17 +17,23 @@ constexpr base::Duration kRouteStall = std::chrono::seconds(1);
 // Long enough for the metadata servers to be asked in turn: a partition server's map can be a little older.
 constexpr base::Duration kFallbackDelay = std::chrono::milliseconds(500);
 
-struct RouteMaps::Search {
-  std::string table;
-  model::TxnSeq at_least;
-  base::Instant deadline;
-  MapPtr best;
+static io::Task<MapPtr> ask_for_route(Client& client, std::string table, MapPtr best, model::TxnSeq at_least,
+                                      base::Instant deadline) {
+  co_await io::wait([&client](const io::Wake& wake) { client.servers().refresh(wake); });
+  const auto found = [&] { return best && best->txnseq >= at_least; };
+  if (found() && at_least.value > 0) co_return best;
+  auto& connections = client.connections();
+  const auto servers = connections.partition_servers();
+  model::RouteRequest request;
+  request.table = table;
+  request.full = true;
   base::Error last{Code::unavailable, "no partition server is known"};
-  Done<MapPtr> done;
-
-  bool found() const { return best && best->txnseq >= at_least; }
-  void finish() { found() ? done(best) : done(base::fail(last)); }
-  bool settles(const Hedge::Reply& result) {
+  Hedge hedge{.servers = servers.size(), .deadline = deadline};
+  hedge.ask = [&, params = wire::encode(request)](size_t i, base::Duration left, Hedge::Done done) {
+    connections.call(servers[i], {kRpc.route, params, {kLargeReplyTimeout, std::min(left, kRouteStall), true}},
+                     std::move(done));
+  };
+  hedge.settles = [&](size_t, const Hedge::Reply& result) {
     if (!result) {
       // What a server that answered said counts for more than that another did not.
       if (last.code != Code::no_such_table && last.code != Code::denied) last = result.error();
@@ -39,39 +45,18 @@ struct RouteMaps::Search {
         reply ? wire::decode_whole_map(reply->map) : base::Result<wire::MetadataFile>(base::fail(reply.error()));
     if (file && (!best || file->map->txnseq > best->txnseq)) best = file->map;
     if (!file) last = file.error();
-    if (!file || !found()) return false;
-    finish();
-    return true;
-  }
-};
+    return file && found();
+  };
+  hedge.receiving = [&](size_t i) { return connections.receiving(servers[i], Channel::small); };
+  (void)co_await ask_hedged(connections.timers(), std::move(hedge));
+  if (found()) co_return best;
+  co_return base::fail(last);
+}
 
 void RouteMaps::fetch(const std::string& table, MapPtr have, model::TxnSeq at_least, base::Duration timeout,
                       Done<MapPtr> done) {
-  auto search = std::make_shared<Search>();
-  search->table = table;
-  search->at_least = at_least;
-  search->deadline = client_->loop().now() + timeout;
-  search->best = std::move(have);
-  search->done = std::move(done);
-  client_->servers().refresh([this, search] { ask_servers(search); });
-}
-
-void RouteMaps::ask_servers(const std::shared_ptr<Search>& search) {
-  if (search->found() && search->at_least.value > 0) return search->finish();
-  auto& connections = client_->connections();
-  const auto servers = connections.partition_servers();
-  model::RouteRequest request;
-  request.table = search->table;
-  request.full = true;
-  Hedge hedge{.servers = servers.size(), .deadline = search->deadline};
-  hedge.ask = [&connections, servers, params = wire::encode(request)](size_t i, base::Duration left, Hedge::Done done) {
-    connections.call(servers[i], {kRpc.route, params, {kLargeReplyTimeout, std::min(left, kRouteStall), true}},
-                     std::move(done));
-  };
-  hedge.settles = [search](size_t, const Hedge::Reply& reply) { return search->settles(reply); };
-  hedge.exhausted = [search] { search->finish(); };
-  hedge.receiving = [&connections, servers](size_t i) { return connections.receiving(servers[i], Channel::small); };
-  run_hedged(connections.timers(), std::move(hedge));
+  io::spawn(ask_for_route(*client_, table, std::move(have), at_least, client_->loop().now() + timeout),
+            std::move(done));
 }
 
 struct FallbackMaps::Race {

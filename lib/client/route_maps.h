@@ -18,8 +18,6 @@ class RouteMaps final : public MapSource {
              Done<MapPtr> done) override;
 
  private:
-  struct Search;
-  void ask_servers(const std::shared_ptr<Search>& search);
   Client* client_ = nullptr;
 };
 

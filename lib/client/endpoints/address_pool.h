@@ -2,7 +2,7 @@
 //
 // Addresses are tried in order (lib/client/transport/hedge.h). The address that answered moves to the front.
 //
-// Threads: the loop's. Ownership: no callback runs after destruction; do not destroy it inside one.
+// Threads: the loop's. Ownership: cancel its tasks only together with its destruction, and not inside a callback.
 #pragma once
 
 #include <functional>
@@ -13,18 +13,14 @@
 
 #include "lib/client/transport/hedge.h"
 #include "lib/common/coord/timers.h"
+#include "lib/common/io/task.h"
 #include "lib/common/rpc/peer.h"
 
 namespace cantle::client {
 
 class AddressPool {
  public:
-  struct Request {
-    std::string method, params;
-    base::Duration timeout;
-    std::function<base::Status(std::string_view reply)> accept;  // an error moves on to the next address
-    std::function<void(base::Status)> done;
-  };
+  using Accept = std::function<base::Status(std::string_view reply)>;  // an error moves on to the next address
 
   AddressPool(io::Loop& loop, rpc::Identity identity) : loop_(loop), identity_(std::move(identity)) {}
 
@@ -35,16 +31,14 @@ class AddressPool {
   const model::ClusterUuid& cluster() const { return identity_.cluster; }
   // Makes the next request start at another address.
   void rotate();
-  void ask(Request request);
+  io::Task<> ask(std::string method, std::string params, base::Duration timeout, Accept accept);
 
  private:
-  struct Search;
   struct Link {
     std::unique_ptr<rpc::Peer> peer;
     model::ClusterUuid cluster;
   };
   rpc::Peer& peer(const io::Address& address);
-  bool settles(Search& search, const io::Address& address, const base::Status& status);
 
   io::Loop& loop_;
   rpc::Identity identity_;

@@ -63,7 +63,7 @@ void Endpoints::refresh(std::function<void()> done) {
 void Endpoints::discover(Done<base::Nothing> done) {
   waiting_.push_back(std::move(done));
   if (waiting_.size() > 1) return;
-  list({}, [this](const base::Result<model::ServersReply>& reply) {
+  tasks_.run(list({}), [this](const base::Result<model::ServersReply>& reply) {
     if (reply) learn(*reply);
     denial_ = !reply && reply.error().code == Code::denied ? std::optional(reply.error()) : std::nullopt;
     next_discovery_ = loop_.now() + kServersRefreshMin;
@@ -73,21 +73,22 @@ void Endpoints::discover(Done<base::Nothing> done) {
 }
 
 void Endpoints::connect(base::Duration limit, Done<base::Nothing> done) {
-  rediscover(loop_.now() + limit, false, std::move(done));
+  tasks_.run(discover_until(loop_.now() + limit), std::move(done));
 }
 
-void Endpoints::rediscover(base::Instant deadline, bool slow_names, Done<base::Nothing> done) {
-  discover([this, deadline, slow_names, done = std::move(done)](const base::Status& status) {
-    const auto resolving = [](const io::Address& seed) { return io::Lookup::in_progress(seed.host); };
+io::Task<> Endpoints::discover_until(base::Instant deadline) {
+  const auto resolving = [](const io::Address& seed) { return io::Lookup::in_progress(seed.host); };
+  for (bool slow_names = false;; slow_names = true) {
+    auto status = co_await io::await_result([this](const auto& done) { discover(done); });
     if (status || status.error().code != Code::unavailable || loop_.now() + kMapTimeout > deadline ||
         !(slow_names || std::ranges::any_of(seeds_, resolving)))
-      return done(status);
-    timers_.after(kServersRefreshMin, [this, deadline, done] { rediscover(deadline, true, done); });
-  });
+      co_return status;
+    co_await io::sleep(timers_, kServersRefreshMin);
+  }
 }
 
 void Endpoints::members(Done<std::vector<model::ServerId>> done) {
-  list({.members = true}, [done = std::move(done)](const base::Result<model::ServersReply>& reply) {
+  tasks_.run(list({.members = true}), [done = std::move(done)](const base::Result<model::ServersReply>& reply) {
     if (!reply) return done(base::fail(reply.error()));
     std::vector<model::ServerId> ids;
     ids.reserve(reply->servers.size());
@@ -96,22 +97,20 @@ void Endpoints::members(Done<std::vector<model::ServerId>> done) {
   });
 }
 
-void Endpoints::list(const model::ServersRequest& request, Done<model::ServersReply> done) {
-  auto reply = std::make_shared<model::ServersReply>();
-  const auto accept = [this, reply](std::string_view bytes) -> base::Status {
-    TRY_ASSIGN(*reply, wire::decode<model::ServersReply>(bytes));
-    if (!cluster().none() && reply->cluster_uuid != cluster())
+io::Task<model::ServersReply> Endpoints::list(model::ServersRequest request) {
+  model::ServersReply reply;
+  const auto accept = [&](std::string_view bytes) -> base::Status {
+    TRY_ASSIGN(reply, wire::decode<model::ServersReply>(bytes));
+    if (!cluster().none() && reply.cluster_uuid != cluster())
       return base::fail(Code::unavailable, "the server belongs to another cluster");
-    if (reply->servers.empty()) return base::fail(Code::unavailable, "the server is starting");
+    if (reply.servers.empty()) return base::fail(Code::unavailable, "the server is starting");
     return base::ok();
   };
-  pool_.ask(
-      {kRpc.servers, wire::encode(request), kMapTimeout, accept, [reply, done = std::move(done)](base::Status status) {
-         if (status) return done(std::move(*reply));
-         if (model::is_unknown_method(status.error()))
-           status.error().text = "the endpoints cannot list the servers; use the addresses of partd servers";
-         done(base::fail(status.error()));
-       }});
+  auto status = co_await pool_.ask(kRpc.servers, wire::encode(request), kMapTimeout, accept);
+  if (status) co_return reply;
+  if (model::is_unknown_method(status.error()))
+    status.error().text = "the endpoints cannot list the servers; use the addresses of partd servers";
+  co_return base::fail(status.error());
 }
 
 void Endpoints::learn(const model::ServersReply& reply) {
@@ -142,31 +141,28 @@ void Endpoints::learn(const model::ServersReply& reply) {
 
 void Endpoints::fetch(const std::string& table, MapPtr have, model::TxnSeq at_least, base::Duration timeout,
                       Done<MapPtr> done) {
-  if (known_.empty())
-    return discover([this, table, have, at_least, deadline = loop_.now() + timeout,
-                     done = std::move(done)](const base::Status& status) {
-      if (!status) return done(base::fail(status.error()));
-      fetch(table, have, at_least, deadline - loop_.now(), done);
-    });
+  tasks_.run(fetch_map(table, std::move(have), at_least, timeout), std::move(done));
+}
+
+io::Task<MapPtr> Endpoints::fetch_map(std::string table, MapPtr have, model::TxnSeq at_least, base::Duration timeout) {
+  const auto deadline = loop_.now() + timeout;
+  while (known_.empty()) CO_TRY(co_await io::await_result([this](const auto& done) { discover(done); }));
   model::RouteRequest request;
   request.table = table;
   request.full = true;
   request.txnseq = at_least;
-  auto map = std::make_shared<MapPtr>();
-  const auto accept = [map, at_least](std::string_view bytes) -> base::Status {
+  MapPtr map;
+  const auto accept = [&](std::string_view bytes) -> base::Status {
     TRY_ASSIGN(const auto reply, wire::decode<model::RouteReply>(bytes));
     TRY_ASSIGN(const auto file, wire::decode_whole_map(reply.map));
     if (file.map->txnseq < at_least) return base::fail(Code::unavailable, "its partition map is out of date");
-    *map = file.map;
+    map = file.map;
     return base::ok();
   };
-  pool_.ask({kRpc.route, wire::encode(request), timeout, accept,
-             [this, map, have = std::move(have), done = std::move(done)](const base::Status& status) {
-               if (!status) return done(base::fail(status.error()));
-               // The caller doubts its map. If this server has no newer one, it may be cut off from the others.
-               if (have && (*map)->txnseq <= have->txnseq) pool_.rotate();
-               done(*map);
-             }});
+  CO_TRY(co_await pool_.ask(kRpc.route, wire::encode(request), deadline - loop_.now(), accept));
+  // The caller doubts its map. If this server has no newer one, it may be cut off from the others.
+  if (have && map->txnseq <= have->txnseq) pool_.rotate();
+  co_return map;
 }
 
 }  // namespace cantle::client

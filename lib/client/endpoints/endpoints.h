@@ -13,6 +13,7 @@
 
 #include "lib/client/client.h"
 #include "lib/client/endpoints/address_pool.h"
+#include "lib/common/io/task.h"
 #include "lib/common/model/server_list.h"
 
 namespace cantle::client {
@@ -44,8 +45,9 @@ class Endpoints final : public Servers, public MapSource {
   const std::string& cluster_name() const { return cluster_name_; }
 
  private:
-  void rediscover(base::Instant deadline, bool slow_names, Done<base::Nothing> done);
-  void list(const model::ServersRequest& request, Done<model::ServersReply> done);
+  io::Task<> discover_until(base::Instant deadline);
+  io::Task<model::ServersReply> list(model::ServersRequest request);
+  io::Task<MapPtr> fetch_map(std::string table, MapPtr have, model::TxnSeq at_least, base::Duration timeout);
   void learn(const model::ServersReply& reply);
 
   io::Loop& loop_;
@@ -58,6 +60,7 @@ class Endpoints final : public Servers, public MapSource {
   base::Instant next_discovery_;
   coord::LoopTimers timers_{loop_};
   io::Timer periodic_{loop_, [this] { refresh([] {}); }};
+  io::Tasks tasks_;
 };
 
 }  // namespace cantle::client

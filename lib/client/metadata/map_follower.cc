@@ -1,4 +1,6 @@
-#include "lib/client/metadata/md_client_core.h"
+#include "lib/client/metadata/md_client.h"
+#include "lib/common/base/random.h"
+#include "lib/common/io/loop.h"
 #include "lib/common/io/timer.h"
 
 namespace cantle::client {

@@ -22,68 +22,70 @@ bool worth_asking_another(Code code) {
          code == Code::regressed;
 }
 
+base::Result<MdClient::Core::ServerList> MdRounds::to_ask(base::Result<MdClient::Core::ServerList> members) {
+  if (members || !worth_asking_another(members.error().code)) return members;
+  last = std::move(members).error();
+  return {};
+}
+
+io::Task<> MdRounds::pause() {
+  const auto half = backoff.next() / 2;
+  const auto delay = half + base::Duration(core.random.below(static_cast<uint64_t>(half.count() + 1)));
+  if (core.now() + delay >= deadline) co_return base::fail(last);
+  co_await io::sleep(core.timers, delay);
+  co_return base::ok();
+}
+
 // --- the core -------------------------------------------------------------------------------------------------
 
-void MdClient::Core::read_config(const std::string& table, base::Instant deadline, Done<model::TableConfig> done) {
-  const auto d = coord::distribution(model::Keyspace::range, table);
-  const auto path = layout.config(d);
-  auto retry = [weak = weak_from_this(), table, deadline](base::Error error, Done<model::TableConfig> then) {
-    const auto self = weak.lock();
-    if (!self) return;
-    if (self->now() + kMdRetryFirst >= deadline) return then(base::fail(std::move(error)));
-    self->timers.after(kMdRetryFirst, [self_weak = weak, table, deadline, then = std::move(then)] {
-      if (const auto s = self_weak.lock()) s->read_config(table, deadline, then);
+io::Task<model::TableConfig> MdClient::Core::read_config(std::string table, base::Instant deadline) {
+  const auto path = layout.config(coord::distribution(model::Keyspace::range, table));
+  for (;;) {
+    base::Status synced;
+    base::Result<coord::Node> node;
+    int replies = 0;
+    // A session's requests take effect in order, so the read need not wait for the sync's reply.
+    co_await io::wait([&](const io::Wake& wake) {
+      const auto store = [&replies, wake](auto* slot, auto reply) {
+        if (!wake.pending()) return;
+        *slot = std::move(reply);
+        if (++replies == 2) wake();
+      };
+      session.sync(path, std::bind_front(store, &synced));
+      session.get(path, nullptr, std::bind_front(store, &node));
     });
-  };
-  // A session's requests take effect in order, so the read need not wait for the sync's reply.
-  struct Replies {
-    std::optional<base::Status> synced;
-    std::optional<base::Result<coord::Node>> node;
-  };
-  const auto replies = std::make_shared<Replies>();
-  const auto join = [weak = weak_from_this(), replies, table, retry, done = std::move(done)] {
-    const auto self = weak.lock();
-    if (!self || !replies->synced || !replies->node) return;
     // An invalid name can also make an invalid znode path.
     if (const auto valid = model::validate_table_name(table); !valid)
-      return done(base::fail(*replies->synced ? Code::no_such_table : Code::invalid, valid.error().text));
-    if (!*replies->synced) return retry(replies->synced->error(), done);
-    const auto& node = *replies->node;
-    if (!node && node.error().code == Code::not_found)
-      return done(base::fail(Code::no_such_table, "table " + table + " does not exist"));
-    if (!node) return retry(node.error(), done);
-    auto config = model::parse_table_config(node->value);
-    if (!config)
-      return done(base::fail(config.error().code, "the configuration of table " + table + " is damaged: " +
-                                                      config.error().text + "; run zkctl fsck"));
-    self->configs[table] = *config;
-    self->forget_dropped();
-    done(std::move(config));
-  };
-  session.sync(path, [replies, join](base::Status synced) {
-    replies->synced.emplace(std::move(synced));
-    join();
-  });
-  session.get(path, nullptr, [replies, join](base::Result<coord::Node> node) {
-    replies->node.emplace(std::move(node));
-    join();
-  });
+      co_return base::fail(synced ? Code::no_such_table : Code::invalid, valid.error().text);
+    if (synced && node) {
+      auto config = model::parse_table_config(node->value);
+      if (!config)
+        co_return base::fail(config.error().code, "the configuration of table " + table + " is damaged: " +
+                                                      config.error().text + "; run zkctl fsck");
+      configs[table] = *config;
+      forget_dropped();
+      co_return config;
+    }
+    if (synced && node.error().code == Code::not_found)
+      co_return base::fail(Code::no_such_table, "table " + table + " does not exist");
+    if (now() + kMdRetryFirst >= deadline) co_return base::fail(synced ? node.error() : synced.error());
+    co_await io::sleep(timers, kMdRetryFirst);
+  }
 }
 
 void MdClient::Core::forget_dropped() {
   constexpr size_t kSlack = 16;
   if (configs.size() <= 2 * tables_kept + kSlack) return;
   tables_kept = configs.size();
-  session.children(layout.distributions(), nullptr, [weak = weak_from_this()](base::Result<coord::Children> listed) {
-    const auto self = weak.lock();
-    if (!self || !listed) return;
+  session.children(layout.distributions(), nullptr, lifetime.guard([this](base::Result<coord::Children> listed) {
+    if (!listed) return;
     const std::set<std::string> names(listed->names.begin(), listed->names.end());
     const auto dropped = [&](const auto& entry) { return !names.contains(coord::table_directory(entry.first)); };
-    std::erase_if(self->maps, dropped);
-    std::erase_if(self->configs, dropped);
-    std::erase_if(self->answered, dropped);
-    self->tables_kept = self->configs.size();
-  });
+    std::erase_if(maps, dropped);
+    std::erase_if(configs, dropped);
+    std::erase_if(answered, dropped);
+    tables_kept = configs.size();
+  }));
 }
 
 std::vector<model::ServerId> MdClient::Core::order(const std::string& table, std::vector<model::ServerId> list) const {
@@ -101,7 +103,7 @@ Hedge MdClient::Core::hedge(const std::vector<model::ServerId>& list, std::strin
   request.ask = [this, list, method = std::move(method), params = std::move(params)](size_t i, base::Duration left,
                                                                                      Hedge::Done done) {
     if (i > 0) lagging.insert(list[i - 1]);
-    query(list[i], method, params, std::min(left, kMdAttempt), std::move(done));
+    tasks.run(query(list[i], method, params, std::min(left, kMdAttempt)), std::move(done));
   };
   request.receiving = [this, list](size_t i) {
     const auto peer = peers.find(list[i]);
@@ -110,50 +112,31 @@ Hedge MdClient::Core::hedge(const std::vector<model::ServerId>& list, std::strin
   return request;
 }
 
-void MdClient::Core::responsive_first(std::vector<model::ServerId> list, base::Instant deadline,
-                                      Done<std::vector<model::ServerId>> done) {
+io::Task<MdClient::Core::ServerList> MdClient::Core::responsive_first(ServerList list, base::Instant deadline) {
   if (list.size() < 2 || (heard.contains(list.front()) && now() < heard[list.front()] + kMdHeardRecently))
-    return done(std::move(list));
+    co_return list;
   auto probe = hedge(list, "hello", wire::encode(rpc::hello_of(identity)),
                      now() + std::min((deadline - now()) / 4, kMdProbeMax));
-  probe.settles = [list, done](size_t i, const Hedge::Reply& reply) mutable {
-    if (!reply && reply.error().code != Code::denied) return false;
-    const auto at = list.begin() + static_cast<ptrdiff_t>(i);
-    const auto name = at->name;
-    std::rotate(list.begin(), at, list.end());
-    // The request itself would not see a denial, because the connection is now backing off.
-    reply ? done(list) : done(base::fail(base::Error(reply.error()).wrap(name)));
-    return true;
+  std::optional<base::Error> denial;
+  probe.settles = [&denial](size_t, const Hedge::Reply& reply) {
+    if (!reply && reply.error().code == Code::denied) denial = reply.error();
+    return reply || denial;
   };
-  probe.exhausted = [list, done] { done(list); };
-  run_hedged(timers, std::move(probe));
+  const size_t first = (co_await ask_hedged(timers, std::move(probe))).value_or(0);
+  // The request itself would not see a denial, because the connection is now backing off.
+  if (denial) co_return base::fail(std::move(*denial).wrap(list[first].name));
+  std::rotate(list.begin(), list.begin() + static_cast<ptrdiff_t>(first), list.end());
+  co_return list;
 }
 
-void MdClient::Core::members(const std::string& table, bool known, base::Instant deadline,
-                             Done<std::vector<model::ServerId>> done) {
-  const auto before = configs.find(table);
+io::Task<MdClient::Core::ServerList> MdClient::Core::members(std::string table, bool known, base::Instant deadline) {
   // While the service is away, those it named last are asked: they may answer what is stale.
-  if (before != configs.end() && (known || !session.connected()))
-    return responsive_first(order(table, before->second.metadata_servers), deadline, std::move(done));
-  read_config(table, std::min(deadline, now() + kMdAttempt),
-              [weak = weak_from_this(), table, deadline, done](base::Result<model::TableConfig> config) {
-                const auto self = weak.lock();
-                if (!self) return;
-                if (config) return self->responsive_first(self->order(table, config->metadata_servers), deadline, done);
-                const auto last = self->configs.find(table);
-                if (config.error().code == Code::unavailable && last != self->configs.end())
-                  return self->responsive_first(self->order(table, last->second.metadata_servers), deadline, done);
-                done(base::fail(std::move(config).error()));
-              });
-}
-
-void MdClient::Core::with_peer(const model::ServerId& to, std::function<void(base::Result<rpc::Peer*>)> done) {
-  const auto there = peers.find(to);
-  if (there != peers.end() && (preconnected.erase(to) != 0 || there->second->connected()))
-    return done(there->second.get());
-  servers.refresh([weak = weak_from_this(), to, done = std::move(done)] {
-    if (const auto self = weak.lock()) done(self->peer_of(to));
-  });
+  if (!configs.contains(table) || (!known && session.connected())) {
+    const auto config = co_await read_config(table, std::min(deadline, now() + kMdAttempt));
+    if (!config && (config.error().code != Code::unavailable || !configs.contains(table)))
+      co_return base::fail(config.error());
+  }
+  co_return co_await responsive_first(order(table, configs.at(table).metadata_servers), deadline);
 }
 
 base::Result<rpc::Peer*> MdClient::Core::peer_of(const model::ServerId& to) {
@@ -164,89 +147,52 @@ base::Result<rpc::Peer*> MdClient::Core::peer_of(const model::ServerId& to) {
   return &rpc::pooled_peer(peers[to], loop, *address, identity);
 }
 
-void MdClient::Core::query(const model::ServerId& to, std::string method, std::string params, base::Duration stall,
-                           Done<std::string_view> done) {
-  const auto received = [this, to, sent = now(), done = std::move(done)](base::Result<std::string_view> reply) {
-    if (reply) heard[to] = now();
-    if (reply && now() - sent < kMdHedgeDelay) lagging.erase(to);
-    if (!reply && reply.error().code == Code::outcome_unknown) reply.error().code = Code::unavailable;
-    done(std::move(reply));
-  };
-  with_peer(to,
-            [method = std::move(method), params = std::move(params), stall, received](base::Result<rpc::Peer*> peer) {
-              if (!peer) return received(base::fail(std::move(peer).error()));
-              (*peer)->request(method, params, {kLargeReplyTimeout, stall, true}, received);
-            });
+io::Task<std::string_view> MdClient::Core::call(model::ServerId to, std::string method, std::string params,
+                                                rpc::CallOptions options) {
+  auto* peer = peers.contains(to) ? peers[to].get() : nullptr;
+  if (peer == nullptr || (preconnected.erase(to) == 0 && !peer->connected())) {
+    co_await io::wait([this](const io::Wake& wake) { servers.refresh(wake); });
+    CO_TRY_ASSIGN(peer, peer_of(to));
+  }
+  co_return co_await io::await_result<std::string_view>(
+      [&](const auto& done) { peer->request(method, params, options, done); });
 }
 
-void MdClient::Core::call(const model::ServerId& to, std::string_view method, std::string_view params,
-                          base::Duration timeout, Done<std::string_view> done) {
-  with_peer(to,
-            [method = std::string(method), params = std::string(params), timeout,
-             done = std::move(done)](base::Result<rpc::Peer*> peer) {
-              if (!peer) return done(base::fail(std::move(peer).error()));
-              (*peer)->call(method, params, timeout, done);
-            });
+io::Task<std::string_view> MdClient::Core::query(model::ServerId to, std::string method, std::string params,
+                                                 base::Duration stall) {
+  const auto sent = now();
+  auto reply = co_await call(to, std::move(method), std::move(params), {kLargeReplyTimeout, stall, true});
+  if (reply) heard[to] = now();
+  if (reply && now() - sent < kMdHedgeDelay) lagging.erase(to);
+  if (!reply && reply.error().code == Code::outcome_unknown) reply.error().code = Code::unavailable;
+  co_return reply;
 }
-
-namespace {
 
 // Asks one member after the other, round after round.
-struct Round : MdRounds<Round> {
-  std::string table, method, params;
-  MdClient::Done<std::string_view> done;
-  bool known = true;  // in the first round
-
-  void begin() {
-    const auto c = core.lock();
-    if (!c) return;
-    c->members(table, std::exchange(known, false), deadline, std::bind_front(&Round::ask_in_turn, shared_from_this()));
+io::Task<std::string_view> MdClient::Core::ask(std::string table, std::string method, std::string params,
+                                               base::Instant deadline) {
+  MdRounds rounds{*this, deadline};
+  for (bool first_round = true;; first_round = false) {
+    CO_TRY_ASSIGN(const auto list, rounds.to_ask(co_await members(table, first_round, deadline)));
+    for (const auto& to : list) {
+      const auto left = deadline - now();
+      if (left <= base::Duration::zero()) co_return base::fail(rounds.last);
+      auto reply = co_await call(to, method, params, {.timeout = std::min(left, kMdAttempt)});
+      if (reply) answered[table] = to;
+      if (reply || !worth_asking_another(reply.error().code)) co_return reply;
+      rounds.last = std::move(reply).error().wrap(to.name);
+      // A question that may have been heard was not answered: that is all there is to know of it.
+      if (rounds.last.code == Code::outcome_unknown) rounds.last.code = Code::unavailable;
+    }
+    CO_TRY(co_await rounds.pause());
   }
-  void next() {
-    const auto c = core.lock();
-    if (!c) return;
-    if (at >= list.size()) return wait();
-    const auto to = list[at++];
-    const auto left = deadline - c->now();
-    if (left <= base::Duration::zero()) return out_of_time();
-    c->call(to, method, params, std::min<base::Duration>(left, kMdAttempt),
-            [self = shared_from_this(), to](base::Result<std::string_view> reply) {
-              const auto again = self->core.lock();
-              if (!again) return;
-              if (reply) {
-                again->answered[self->table] = to;
-                return self->done(reply);
-              }
-              if (!worth_asking_another(reply.error().code)) return self->refused(std::move(reply).error());
-              self->last = std::move(reply).error().wrap(to.name);
-              // A question that may have been heard was not answered: that is all there is to know of it.
-              if (self->last.code == Code::outcome_unknown) self->last.code = Code::unavailable;
-              self->next();
-            });
-  }
-  void refused(base::Error error) { done(base::fail(std::move(error))); }
-  void out_of_time() { done(base::fail(last)); }
-};
-
-}  // namespace
-
-void MdClient::Core::ask(const std::string& table, std::string method, std::string params, base::Instant deadline,
-                         Done<std::string_view> done) {
-  auto round = std::make_shared<Round>();
-  round->core = weak_from_this();
-  round->table = table;
-  round->method = std::move(method);
-  round->params = std::move(params);
-  round->deadline = deadline;
-  round->done = std::move(done);
-  round->begin();
 }
 
 // --- the doors ------------------------------------------------------------------------------------------------
 
 MdClient::MdClient(io::Loop& loop, coord::Session& session, coord::Layout layout, Servers& servers,
                    rpc::Identity identity)
-    : core_(std::make_shared<Core>(loop, session, std::move(layout), servers, std::move(identity))) {}
+    : core_(std::make_unique<Core>(loop, session, std::move(layout), servers, std::move(identity))) {}
 MdClient::~MdClient() = default;
 
 void MdClient::preconnect(const model::ServerId& server) {
@@ -261,7 +207,7 @@ coord::Session& MdClient::session() { return core_->session; }
 const coord::Layout& MdClient::layout() const { return core_->layout; }
 
 void MdClient::config(const std::string& table, base::Duration timeout, Done<model::TableConfig> done) {
-  core_->read_config(table, core_->now() + timeout, std::move(done));
+  core_->tasks.run(core_->read_config(table, core_->now() + timeout), std::move(done));
 }
 
 MdClient::MapPtr MdClient::map_in_hand(const std::string& table) const {
@@ -270,30 +216,27 @@ MdClient::MapPtr MdClient::map_in_hand(const std::string& table) const {
 }
 
 void MdClient::find(model::MdFind request, base::Duration timeout, Done<model::MdFindReply> done) {
-  const auto params = wire::encode(request);
-  core_->ask_for<model::MdFindReply>(request.table, kRpc.md_find, params, core_->now() + timeout, std::move(done));
+  core_->run(core_->ask(request.table, kRpc.md_find, wire::encode(request), core_->now() + timeout), std::move(done));
 }
 
 void MdClient::discover(model::MdDiscover request, base::Duration timeout, Done<model::MdDiscoverReply> done) {
-  const auto params = wire::encode(request);
-  core_->ask_for<model::MdDiscoverReply>(request.table, kRpc.md_discover, params, core_->now() + timeout,
-                                         std::move(done));
+  core_->run(core_->ask(request.table, kRpc.md_discover, wire::encode(request), core_->now() + timeout),
+             std::move(done));
 }
 
 void MdClient::join(const std::string& table, const model::ServerId& server, base::Duration timeout,
                     Done<model::MdMembersReply> done) {
-  core_->call_for<model::MdMembersReply>(server, kRpc.md_join, wire::encode(model::MdJoin{table}), timeout,
-                                         std::move(done));
+  core_->run(core_->call(server, kRpc.md_join, wire::encode(model::MdJoin{table}), {timeout}), std::move(done));
 }
 
 void MdClient::leave(const std::string& table, const model::ServerId& server, base::Duration timeout,
                      Done<model::MdMembersReply> done) {
-  core_->ask_for<model::MdMembersReply>(table, kRpc.md_leave, wire::encode(model::MdLeave{table, server}),
-                                        core_->now() + timeout, std::move(done));
+  core_->run(core_->ask(table, kRpc.md_leave, wire::encode(model::MdLeave{table, server}), core_->now() + timeout),
+             std::move(done));
 }
 
 void MdClient::status(const model::ServerId& server, base::Duration timeout, Done<model::MdStatusReply> done) {
-  core_->call_for<model::MdStatusReply>(server, kRpc.status, {}, timeout, std::move(done));
+  core_->run(core_->call(server, kRpc.status, {}, {timeout}), std::move(done));
 }
 
 base::Status turn_until(io::Loop& loop, base::Duration limit, const std::function<bool()>& done) {

@@ -96,7 +96,7 @@ class MdClient {
   struct Core;  // md_client_core.h
 
  private:
-  std::shared_ptr<Core> core_;
+  std::unique_ptr<Core> core_;
 };
 
 // Keeps the current map of one table: a watch on TableConfig as a hint, and a slow timer behind it (S33, R29).

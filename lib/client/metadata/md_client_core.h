@@ -1,4 +1,4 @@
-// The inside of MdClient; for md_client.cc, md_changes.cc and map_follower.cc.
+// The inside of MdClient; for md_client.cc, md_changes.cc and md_get.cc.
 #pragma once
 
 #include <functional>
@@ -9,20 +9,21 @@
 #include <vector>
 
 #include "lib/common/base/backoff.h"
+#include "lib/common/base/lifetime.h"
 #include "lib/common/base/random.h"
 #include "lib/client/metadata/md_client.h"
 #include "lib/client/transport/hedge.h"
 #include "lib/common/coord/timers.h"
 #include "lib/common/io/loop.h"
+#include "lib/common/io/task.h"
 #include "lib/common/rpc/peer.h"
 #include "lib/common/wire/codec.h"
 #include "lib/common/wire/metadata_codec.h"
 
 namespace cantle::client {
 
-struct MdClient::Core : std::enable_shared_from_this<MdClient::Core> {
-  template <class T>
-  using Done = MdClient::Done<T>;
+struct MdClient::Core {
+  using ServerList = std::vector<model::ServerId>;
 
   Core(io::Loop& l, coord::Session& s, coord::Layout at, Servers& known, rpc::Identity who)
       : loop(l), session(s), layout(std::move(at)), servers(known), identity(std::move(who)) {}
@@ -42,88 +43,54 @@ struct MdClient::Core : std::enable_shared_from_this<MdClient::Core> {
   std::set<model::ServerId> lagging;                  // passed over, and not prompt since
   std::set<model::ServerId> preconnected;             // and not used yet
   size_t tables_kept = 0;                             // by the last forget_dropped()
+  base::Lifetime lifetime;
+  io::Tasks tasks;  // all requests; last, so that they are cancelled first
 
   base::Instant now() { return loop.now(); }
 
-  void read_config(const std::string& table, base::Instant deadline, Done<model::TableConfig> done);
+  io::Task<model::TableConfig> read_config(std::string table, base::Instant deadline);
   // Removes dropped tables from the caches, each time that these have doubled.
   void forget_dropped();
   // Those to ask, best first. From a fresh TableConfig, or the last one when the service is away.
   // `known`: the list as last read is good enough, since whoever is asked knows better.
-  void members(const std::string& table, bool known, base::Instant deadline, Done<std::vector<model::ServerId>> done);
-  std::vector<model::ServerId> order(const std::string& table, std::vector<model::ServerId> list) const;
+  io::Task<ServerList> members(std::string table, bool known, base::Instant deadline);
+  ServerList order(const std::string& table, ServerList list) const;
   // Moves a server that responds to the front, for a request that must go to one server at a time.
-  void responsive_first(std::vector<model::ServerId> list, base::Instant deadline,
-                        Done<std::vector<model::ServerId>> done);
-  // A read-only request to the servers of `list`. The caller adds `settles` and `exhausted`.
-  Hedge hedge(const std::vector<model::ServerId>& list, std::string method, std::string params, base::Instant deadline);
-  // A read-only request to one server. It fails after `stall` without progress.
-  void query(const model::ServerId& to, std::string method, std::string params, base::Duration stall,
-             Done<std::string_view> done);
+  io::Task<ServerList> responsive_first(ServerList list, base::Instant deadline);
+  // A read-only request to the servers of `list`. The caller adds `settles`.
+  Hedge hedge(const ServerList& list, std::string method, std::string params, base::Instant deadline);
   base::Result<rpc::Peer*> peer_of(const model::ServerId& to);
-  // One request to one server.
-  void call(const model::ServerId& to, std::string_view method, std::string_view params, base::Duration timeout,
-            Done<std::string_view> done);
-  // The address of a server, looked up anew when it is not known.
-  void with_peer(const model::ServerId& to, std::function<void(base::Result<rpc::Peer*>)> done);
 
+  // The replies of the next three functions are valid only until the caller waits again.
+  // One request to one server. Its address is looked up again unless it is connected.
+  io::Task<std::string_view> call(model::ServerId to, std::string method, std::string params, rpc::CallOptions options);
+  // A read-only request to one server. It fails after `stall` without progress.
+  io::Task<std::string_view> query(model::ServerId to, std::string method, std::string params, base::Duration stall);
   // A question that any member can answer: asked around until the deadline.
-  void ask(const std::string& table, std::string method, std::string params, base::Instant deadline,
-           Done<std::string_view> done);
+  io::Task<std::string_view> ask(std::string table, std::string method, std::string params, base::Instant deadline);
+
+  // Runs one of these, and decodes its reply.
   template <class Reply>
-  void ask_for(const std::string& table, std::string method, std::string params, base::Instant deadline,
-               Done<Reply> done) {
-    ask(table, std::move(method), std::move(params), deadline,
-        [done = std::move(done)](const auto& bytes) { done(bytes.and_then(wire::decode<Reply>)); });
-  }
-  template <class Reply>
-  void call_for(const model::ServerId& to, std::string_view method, std::string_view params, base::Duration timeout,
-                Done<Reply> done) {
-    call(to, method, params, timeout,
-         [done = std::move(done)](const auto& bytes) { done(bytes.and_then(wire::decode<Reply>)); });
+  void run(io::Task<std::string_view> request, Done<Reply> done) {
+    tasks.run(std::move(request),
+              [done = std::move(done)](const auto& bytes) { done(bytes.and_then(wire::decode<Reply>)); });
   }
 };
 
 // Whether another server may answer better.
 bool worth_asking_another(base::Code code);
 
-// A request that goes to the metadata servers in rounds. `Self` has begin(), which starts a round, and out_of_time().
-template <class Self>
-struct MdRounds : std::enable_shared_from_this<Self> {
-  std::weak_ptr<MdClient::Core> core;
+// The state of a request that goes to the metadata servers in rounds.
+struct MdRounds {
+  MdClient::Core& core;
   base::Instant deadline;
-  std::vector<model::ServerId> list;  // of this round
-  size_t at = 0;  // the next one to ask
   base::Error last{base::Code::unavailable, "no metadata server responded"};
   base::Backoff backoff{kMdRetryFirst, kMdRetryMost};
 
-  // Doubled each time, and jittered.
-  base::Duration next_pause(base::Random& random) {
-    const auto most = backoff.next();
-    return most / 2 + base::Duration(static_cast<int64_t>(random.below(static_cast<uint64_t>(most.count() / 2 + 1))));
-  }
-
-  // Starts to ask `members` in order. This also needs next() and refused(error) in `Self`.
-  void ask_in_turn(base::Result<std::vector<model::ServerId>> members) {
-    auto& self = *static_cast<Self*>(this);
-    if (!members && !worth_asking_another(members.error().code)) return self.refused(std::move(members).error());
-    if (!members) {
-      last = std::move(members).error();
-      return wait();
-    }
-    list = std::move(*members);
-    at = 0;
-    self.next();
-  }
-
-  // Starts the next round after a pause, if there is time for it.
-  void wait() {
-    const auto c = core.lock();
-    if (!c) return;
-    const auto pause = next_pause(c->random);
-    if (c->now() + pause >= deadline) return static_cast<Self*>(this)->out_of_time();
-    c->timers.after(pause, [self = this->shared_from_this()] { self->begin(); });
-  }
+  // The servers to ask in this round. None, if looking them up failed with an error that may pass.
+  base::Result<MdClient::Core::ServerList> to_ask(base::Result<MdClient::Core::ServerList> members);
+  // Waits before the next round, twice as long each time and with jitter. Fails with `last` if there is no time for it.
+  io::Task<> pause();
 };
 
 }  // namespace cantle::client

@@ -10,197 +10,147 @@ namespace {
 using base::Code;
 
 // Rounds of: read TableConfig (unless stale_ok and the service is away), md.get, md.fetch for what is missing.
-struct Get : MdRounds<Get> {
+struct GetRounds : MdRounds {
+  using MapPtr = MdClient::MapPtr;
+
   std::string table;
   model::TxnSeq at_least;
   base::Duration stall{};  // once a server is delivering the map, only a lack of progress ends the transfer
   bool stale_ok = false;
-  MdClient::Done<MdClient::MapPtr> done;
+  // These two belong to the current round.
+  std::optional<model::TableConfig> config{};
+  std::map<wire::NodeHash, std::string> nodes{};
 
-  std::optional<model::TableConfig> config;
-  std::set<model::ServerId> replied;  // in this round
-  model::ServerId source;
-  size_t denied = 0;  // servers that refused our credentials in this round
-  model::MdGetReply reply;
-  wire::NodeHash root{};
-  std::map<wire::NodeHash, std::string> nodes;
-
-  void fail(base::Error error) { done(base::fail(std::move(error))); }
-
-  void begin() {
-    const auto c = core.lock();
-    if (!c) return;
+  // One round. Null: another one is needed.
+  io::Task<MapPtr> round() {
     nodes.clear();
     config.reset();
-    denied = 0;
-    replied.clear();
-    const auto known = c->configs.find(table);
-    if (stale_ok && !c->session.connected() && known != c->configs.end()) {
-      list = c->order(table, known->second.metadata_servers);
-      return next();
+    const auto may_use_last_config = [this] { return stale_ok && core.configs.contains(table); };
+    if (core.session.connected() || !may_use_last_config()) {
+      auto read = co_await core.read_config(table, std::min(deadline, core.now() + kMdAttempt));
+      if (!read && read.error().code != Code::unavailable) co_return base::fail(read.error());
+      if (!read && !may_use_last_config()) {
+        last = std::move(read).error();
+        co_return MapPtr();
+      }
+      if (read) config = std::move(*read);
     }
-    c->read_config(
-        table, std::min(deadline, c->now() + kMdAttempt),
-        [self = shared_from_this()](base::Result<model::TableConfig> read) {
-          const auto again = self->core.lock();
-          if (!again) return;
-          if (!read) {
-            const auto last_known = again->configs.find(self->table);
-            if (self->stale_ok && read.error().code == Code::unavailable && last_known != again->configs.end()) {
-              self->list = again->order(self->table, last_known->second.metadata_servers);
-              return self->next();
-            }
-            if (read.error().code != Code::unavailable) return self->fail(std::move(read).error());
-            self->last = std::move(read).error();
-            return self->wait();
-          }
-          self->got_config(*again, std::move(*read));
-        });
+    if (const auto* in_hand = config ? cached(config->table_uuid) : nullptr) {
+      const auto& map = *in_hand->map;
+      const auto txnseq = config->metadata_txnseq;
+      if (txnseq < map.txnseq || (txnseq == map.txnseq && config->metadata_txnid != map.txnid))  // S36
+        co_return base::fail(Code::regressed, "the coordination service went back to txnseq " + to_string(txnseq) +
+                                                  " of table " + table + " from " + to_string(map.txnseq));
+      if (config->metadata_txnid == map.txnid && map.txnseq >= at_least) co_return in_hand->map;
+    }
+    co_return co_await ask(core.order(table, core.configs.at(table).metadata_servers));
   }
 
-  void got_config(MdClient::Core& c, model::TableConfig read) {
-    const auto in_hand = c.maps.find(table);
-    if (in_hand != c.maps.end() && in_hand->second.map->table == read.table_uuid) {
-      const auto& map = *in_hand->second.map;
-      const bool behind =
-          read.metadata_txnseq < map.txnseq || (read.metadata_txnseq == map.txnseq && read.metadata_txnid != map.txnid);
-      if (behind)  // S36
-        return fail(base::Error(Code::regressed, "the coordination service went back to txnseq " +
-                                                     to_string(read.metadata_txnseq) + " of table " + table + " from " +
-                                                     to_string(map.txnseq)));
-      if (read.metadata_txnid == map.txnid && map.txnseq >= at_least) return done(in_hand->second.map);
+  // Asks the servers until one delivers a valid map. A server that has replied is not asked again.
+  io::Task<MapPtr> ask(const MdClient::Core::ServerList list) {
+    size_t denied = 0;  // servers that refused our credentials
+    for (auto unheard = list;;) {
+      const auto asked = unheard;
+      model::MdGet request;
+      request.table = table;
+      request.stale_ok = stale_ok;
+      request.min_txnseq = config ? std::max(at_least, config->metadata_txnseq) : at_least;
+      if (const auto it = core.maps.find(table); it != core.maps.end()) request.have_txnid = it->second.map->txnid;
+      base::Result<model::MdGetReply> reply;
+      auto hedge = core.hedge(asked, kRpc.md_get, wire::encode(request), deadline);
+      hedge.settles = [&](size_t i, const Hedge::Reply& bytes) {
+        std::erase(unheard, asked[i]);
+        reply = bytes.and_then(wire::decode<model::MdGetReply>);
+        if (reply) return true;
+        last = std::move(reply).error().wrap(asked[i].name);
+        if (last.code == Code::denied) ++denied;
+        return false;
+      };
+      const auto source = co_await ask_hedged(core.timers, std::move(hedge));
+      if (!source && denied > 0 && denied == list.size()) co_return base::fail(last);
+      if (!source) co_return MapPtr();
+      const auto& from = asked[*source];
+      auto map = co_await verify(from, std::move(*reply));
+      if (map && *map) core.answered[table] = from;
+      if (map) co_return *map && (*map)->txnseq >= at_least ? *map : nullptr;
+      last = base::Error(Code::unavailable, from.name + " answered with " + map.error().text);
     }
-    list = c.order(table, read.metadata_servers);
-    config = std::move(read);
-    next();
   }
 
-  void next() {
-    const auto c = core.lock();
-    if (!c) return;
-    auto others = list;
-    std::erase_if(others, [&](const auto& server) { return replied.contains(server); });
-    model::MdGet request;
-    request.table = table;
-    request.stale_ok = stale_ok;
-    request.min_txnseq = config ? std::max(at_least, config->metadata_txnseq) : at_least;
-    if (const auto it = c->maps.find(table); it != c->maps.end()) request.have_txnid = it->second.map->txnid;
-    auto hedge = c->hedge(others, kRpc.md_get, wire::encode(request), deadline);
-    hedge.settles = [this, others](size_t i, const Hedge::Reply& bytes) { return settles(others[i], bytes); };
-    hedge.exhausted = [self = shared_from_this()] {
-      self->denied > 0 && self->denied == self->list.size() ? self->fail(self->last) : self->wait();
-    };
-    run_hedged(c->timers, std::move(hedge));
-  }
-  bool settles(const model::ServerId& from, const Hedge::Reply& bytes) {
-    replied.insert(from);
-    auto r = bytes ? wire::decode<model::MdGetReply>(*bytes) : base::fail(bytes.error());
-    if (!r) {
-      last = std::move(r).error().wrap(from.name);
-      if (last.code == Code::denied) ++denied;
-      return false;
-    }
-    source = from;
-    got(from, std::move(*r));
-    return true;
-  }
-
-  void got(const model::ServerId& from, model::MdGetReply r) {
-    const auto c = core.lock();
-    const auto hash = wire::node_hash(r.hash);
-    if (!hash) return reject(from, "a hash of the wrong length");
+  // The map that `reply` describes, or null if the round must be repeated. An error's text says what is wrong with it.
+  io::Task<MapPtr> verify(model::ServerId from, model::MdGetReply reply) {
+    const auto root = wire::node_hash(reply.hash);
+    if (!root) co_return reject("a hash of the wrong length");
     // What TableConfig names is the only valid file with that txnseq; one that is newer is looked up again.
-    if (config && r.txnseq == config->metadata_txnseq &&
-        (r.txnid != config->metadata_txnid || r.hash != config->metadata_hash))
-      return reject(from, "a METADATA file that does not match TableConfig");
-    if (config && r.txnseq > config->metadata_txnseq) return wait();
-    const auto in_hand = c->maps.find(table);
-    if (in_hand != c->maps.end() && in_hand->second.map->table == r.table_uuid &&
-        r.txnseq < in_hand->second.map->txnseq)
-      return reject(from, "a partition map older than the cached one");
-    if (r.unchanged && in_hand != c->maps.end() && in_hand->second.map->txnid == r.txnid)
-      return answer(*c, in_hand->second);
-    root = *hash;
-    for (auto& n : r.nodes) nodes.emplace(wire::hash_of_node(n), std::move(n));
-    r.nodes.clear();
-    reply = std::move(r);
-    fetch(from);
+    if (config && reply.txnseq == config->metadata_txnseq &&
+        (reply.txnid != config->metadata_txnid || reply.hash != config->metadata_hash))
+      co_return reject("a METADATA file that does not match TableConfig");
+    if (config && reply.txnseq > config->metadata_txnseq) co_return MapPtr();
+    if (const auto* file = cached(reply.table_uuid); file && reply.txnseq < file->map->txnseq)
+      co_return reject("a partition map older than the cached one");
+    if (const auto it = core.maps.find(table);
+        reply.unchanged && it != core.maps.end() && it->second.map->txnid == reply.txnid)
+      co_return it->second.map;
+    for (auto& n : reply.nodes) nodes.emplace(wire::hash_of_node(n), std::move(n));
+    CO_TRY_ASSIGN(auto file, co_await fetch(from, reply.table_uuid, *root));
+    if (file.map->txnid != reply.txnid || file.map->txnseq != reply.txnseq || file.map->name != table)
+      co_return MapPtr();
+    co_return (core.maps[table] = std::move(file)).map;
   }
 
-  void reject(const model::ServerId& from, const std::string& why) {
-    last = base::Error(Code::unavailable, from.name + " answered with " + why);
-    next();
-  }
-
-  const wire::MetadataFile* base(MdClient::Core& c) const {
-    const auto it = c.maps.find(table);
-    return it != c.maps.end() && it->second.map->table == reply.table_uuid ? &it->second : nullptr;
-  }
-
-  // The nodes that are missing: neither delivered nor in the map in hand.
-  void fetch(const model::ServerId& from) {
-    const auto c = core.lock();
-    if (!c) return;
+  // Decodes the file, and first fetches the nodes that are missing: neither delivered nor in the map in hand.
+  io::Task<wire::MetadataFile> fetch(model::ServerId from, model::TableUuid uuid, wire::NodeHash root) {
     const auto lookup = [this](const wire::NodeHash& h) -> const std::string* {
       const auto it = nodes.find(h);
       return it != nodes.end() ? &it->second : nullptr;
     };
-    auto file = wire::decode_metadata(root, lookup, base(*c));
-    if (file) return verified(*c, std::move(*file));
-    if (file.error().code != Code::not_found) return reject(from, file.error().text);
-    auto missing = wire::missing_nodes(root, lookup);
-    if (!missing) return reject(from, missing.error().text);
-    if (const auto* b = base(*c)) {
-      // What the map in hand shares needs not be fetched.
-      std::set<wire::NodeHash> shared;
-      for (const auto& inner : b->tree->inners)
-        if (inner) shared.insert(inner->leaves.begin(), inner->leaves.end()), shared.insert(inner->hash);
-      std::erase_if(*missing, [&](const auto& h) { return shared.contains(h); });
-      if (missing->empty()) return reject(from, "inconsistent METADATA nodes");
+    for (;;) {
+      auto file = wire::decode_metadata(root, lookup, cached(uuid));
+      if (file || file.error().code != Code::not_found) co_return file;
+      CO_TRY_ASSIGN(auto missing, wire::missing_nodes(root, lookup));
+      if (const auto* b = cached(uuid)) {
+        // What the map in hand shares needs not be fetched.
+        std::set<wire::NodeHash> shared;
+        for (const auto& inner : b->tree->inners)
+          if (inner) shared.insert(inner->leaves.begin(), inner->leaves.end()), shared.insert(inner->hash);
+        std::erase_if(missing, [&](const auto& h) { return shared.contains(h); });
+        if (missing.empty()) co_return reject("inconsistent METADATA nodes");
+      }
+      if (missing.size() > model::kMdFetchNodes) missing.resize(model::kMdFetchNodes);
+      model::MdFetch request{table, uuid, {}};
+      for (const auto& h : missing) request.hashes.emplace_back(wire::view(h));
+      CO_TRY_ASSIGN(const auto bytes, co_await core.query(from, kRpc.md_fetch, wire::encode(request), stall));
+      CO_TRY_ASSIGN(auto reply, wire::decode<model::MdFetchReply>(bytes));
+      const auto before = nodes.size();
+      for (auto& n : reply.nodes)
+        if (!n.empty()) nodes.emplace(wire::hash_of_node(n), std::move(n));
+      if (nodes.size() == before) co_return reject("none of the requested nodes");
     }
-    if (missing->size() > model::kMdFetchNodes) missing->resize(model::kMdFetchNodes);
-    model::MdFetch request{table, reply.table_uuid, {}};
-    for (const auto& h : *missing) request.hashes.emplace_back(wire::view(h));
-    c->query(from, kRpc.md_fetch, wire::encode(request), stall, [self = shared_from_this(), from](const auto& bytes) {
-      auto r = bytes ? wire::decode<model::MdFetchReply>(*bytes) : base::fail(bytes.error());
-      const auto before = self->nodes.size();
-      if (r)
-        for (auto& n : r->nodes)
-          if (!n.empty()) self->nodes.emplace(wire::hash_of_node(n), std::move(n));
-      if (self->nodes.size() == before) return self->reject(from, r ? "none of the requested nodes" : r.error().text);
-      self->fetch(from);
-    });
   }
 
-  void verified(MdClient::Core& c, wire::MetadataFile file) {
-    if (file.map->txnid != reply.txnid || file.map->txnseq != reply.txnseq || file.map->name != table) return wait();
-    auto& slot = c.maps[table];
-    slot = std::move(file);
-    answer(c, slot);
-  }
+  static std::unexpected<base::Error> reject(const char* why) { return base::fail(Code::unavailable, why); }
 
-  void answer(MdClient::Core& c, const wire::MetadataFile& file) {
-    c.answered[table] = source;
-    if (file.map->txnseq < at_least) return wait();
-    done(file.map);
+  // The map in hand, if it is of this table and not of an earlier one with the same name.
+  const wire::MetadataFile* cached(const model::TableUuid& uuid) const {
+    const auto it = core.maps.find(table);
+    return it != core.maps.end() && it->second.map->table == uuid ? &it->second : nullptr;
   }
-
-  void out_of_time() { done(base::fail(last)); }
 };
+
+io::Task<MdClient::MapPtr> get_in_rounds(GetRounds rounds) {
+  for (;;) {
+    CO_TRY_ASSIGN(auto map, co_await rounds.round());
+    if (map) co_return map;
+    CO_TRY(co_await rounds.pause());
+  }
+}
 
 }  // namespace
 
 void MdClient::get(const std::string& table, model::TxnSeq at_least, base::Duration timeout, Done<MapPtr> done,
                    bool stale_ok) {
-  auto get = std::make_shared<Get>();
-  get->core = core_;
-  get->table = table;
-  get->at_least = at_least;
-  get->deadline = core_->now() + timeout;
-  get->stall = std::min(timeout, kMdAttempt);
-  get->stale_ok = stale_ok;
-  get->done = std::move(done);
-  get->begin();
+  GetRounds rounds{{*core_, core_->now() + timeout}, table, at_least, std::min(timeout, kMdAttempt), stale_ok};
+  core_->tasks.run(get_in_rounds(std::move(rounds)), std::move(done));
 }
 
 }  // namespace cantle::client

@@ -57,4 +57,16 @@ void run_hedged(coord::Timers& timers, Hedge hedge) {
   std::make_shared<HedgedRequest>(timers, std::move(hedge))->ask_next();
 }
 
+io::Task<size_t> ask_hedged(coord::Timers& timers, Hedge hedge) {
+  co_return co_await io::await_result<size_t>([&](const auto& done) {
+    hedge.settles = [settles = std::move(hedge.settles), done](size_t server, const Hedge::Reply& reply) {
+      if (done.wake.pending() && !settles(server, reply)) return false;
+      done(server);
+      return true;
+    };
+    hedge.exhausted = [done] { done(base::fail(base::Code::unavailable, "no reply settled the request")); };
+    run_hedged(timers, std::move(hedge));
+  });
+}
+
 }  // namespace cantle::client

@@ -8,6 +8,7 @@
 
 #include "lib/common/base/result.h"
 #include "lib/common/coord/timers.h"
+#include "lib/common/io/task.h"
 
 namespace cantle::client {
 
@@ -32,5 +33,8 @@ struct Hedge {
 
 // `timers` must outlive the calls' callbacks.
 void run_hedged(coord::Timers& timers, Hedge hedge);
+// The same as a task, which sets `exhausted` itself. Returns the server whose reply settled the request, and fails if
+// none did. The functions may use the caller's variables, provided that `timers` is destroyed if the task is cancelled.
+io::Task<size_t> ask_hedged(coord::Timers& timers, Hedge hedge);
 
 }  // namespace cantle::client

@@ -1,5 +1,6 @@
 #include "lib/client/endpoints/address_pool.h"
 
+#include "lib/common/io/task_deadline.h"
 #include "lib/common/model/messages/unknown_method.h"
 #include "test/unit/client/fake_cluster.h"
 
@@ -22,9 +23,8 @@ class AddressPoolTest : public testing::Test {
       addresses.push_back(io::parse_address("unix:" + cluster.find({name})->active.unix_socket).value());
     AddressPool pool(loop, {});
     pool.assign(addresses);
-    const auto result = await<base::Nothing>(loop, 20s, [&](Done<base::Nothing> done) {
-      pool.ask({"get", wire::encode(AnyRequest{}), 10s, [](std::string_view) { return base::ok(); }, std::move(done)});
-    });
+    const auto accept = [](std::string_view) { return base::ok(); };
+    const auto result = io::sync_wait(loop, 20s, pool.ask("get", wire::encode(AnyRequest{}), 10s, accept));
     return result ? base::Error(base::Code::faulted, "it succeeded") : result.error();
   }
 
