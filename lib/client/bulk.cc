@@ -13,6 +13,7 @@
 #include "lib/client/txn/read_pieces.h"
 #include "lib/common/base/retryable.h"
 #include "lib/common/io/loop.h"
+#include "lib/common/io/task.h"
 #include "lib/common/model/default_levels.h"
 #include "lib/common/model/map/redis_guard.h"
 #include "lib/common/model/messages/methods.h"
@@ -25,8 +26,8 @@ using base::Code;
 
 namespace {
 
-constexpr size_t kGetsInFlight = 64;
-constexpr size_t kBulkGetBytes = size_t{256} << 10;
+constexpr size_t kGetsInFlight = 64, kLargeGetsInFlight = 8;
+constexpr size_t kBulkGetBytes = size_t{256} << 10, kLargeGetValueBytes = size_t{32} << 10;
 constexpr uint32_t kKeysPerDelete = 1000;
 constexpr size_t kCountReadAhead = size_t{8} << 20;
 
@@ -36,51 +37,66 @@ base::Status check_get_many_bytes(size_t bytes, size_t bytes_max) {
                     "the values exceed the limit of " + std::to_string(bytes_max) + " bytes; request fewer keys");
 }
 
-// Gets each key by itself.
+// Gets keys in order, each by itself and several at a time. It ends when no request is in flight, or at the first
+// error.
 class MultiGet : public std::enable_shared_from_this<MultiGet> {
  public:
-  MultiGet(Client& client, std::string table, std::vector<std::string> keys, ReadOptions options, size_t bytes_max,
-           Done<Values> done)
-      : client_(client),
-        table_(std::move(table)),
-        keys_(std::move(keys)),
-        options_(options),
-        bytes_max_(bytes_max),
-        done_(std::move(done)),
-        values_(keys_.size()) {}
+  struct Received {
+    size_t replies = 0, bytes = 0, largest = 0;  // the last two are sizes of values
+  };
+  struct Pace {
+    size_t in_flight;  // the limit; 0 sends no more
+    bool bulk;
+  };
+  using Policy = std::function<base::Result<Pace>(const Received&)>;
+
+  MultiGet(GetOne get, std::vector<std::string> keys, Policy policy, Done<Values> done)
+      : get_(std::move(get)), keys_(std::move(keys)), policy_(std::move(policy)), done_(std::move(done)) {}
 
   void send_more() {
-    if (received_ == keys_.size()) return std::exchange(done_, nullptr)(std::move(values_));
-    for (; sent_ < keys_.size() && sent_ - received_ < kGetsInFlight; sent_++)
-      client_.get(table_, std::move(keys_[sent_]), options_,
-                  std::bind_front(&MultiGet::receive, shared_from_this(), sent_));
+    const auto pace = policy_(received_);
+    if (!pace) return finish(base::fail(pace.error()));
+    while (values_.size() < keys_.size() && values_.size() - received_.replies < pace->in_flight) {
+      const size_t index = values_.size();
+      values_.emplace_back();
+      get_(keys_[index], pace->bulk, std::bind_front(&MultiGet::receive, shared_from_this(), index));
+    }
+    if (received_.replies == values_.size()) finish(std::move(values_));
   }
 
  private:
   void receive(size_t index, base::Result<model::GetReply> reply) {
     if (!done_) return;
-    if (!reply && reply.error().code != Code::not_found)
-      return std::exchange(done_, nullptr)(base::fail(std::move(reply).error()));
+    if (!reply && reply.error().code != Code::not_found) return finish(base::fail(std::move(reply).error()));
     if (reply) {
-      bytes_ += reply->value.size();
+      received_.bytes += reply->value.size();
+      received_.largest = std::max(received_.largest, reply->value.size());
       values_[index] = std::move(*reply);
     }
-    if (const auto fits = check_get_many_bytes(bytes_, bytes_max_); !fits)
-      return std::exchange(done_, nullptr)(base::fail(fits.error()));
-    options_.bulk = options_.bulk || bytes_ >= kBulkGetBytes;
-    received_++;
+    received_.replies++;
     send_more();
   }
+  void finish(base::Result<Values> result) { std::exchange(done_, nullptr)(std::move(result)); }
 
-  Client& client_;
-  const std::string table_;
-  std::vector<std::string> keys_;
-  ReadOptions options_;
-  const size_t bytes_max_;
+  const GetOne get_;
+  const std::vector<std::string> keys_;
+  const Policy policy_;
   Done<Values> done_;  // null once it has been called
-  Values values_;
-  size_t sent_ = 0, received_ = 0, bytes_ = 0;
+  Values values_;      // one for each request sent
+  Received received_;
 };
+
+void get_each_key(Client& client, const std::string& table, std::vector<std::string> keys, const ReadOptions& options,
+                  size_t bytes_max, Done<Values> done) {
+  const auto get = [&client, table, options](const std::string& key, bool bulk, Done<model::GetReply> then) {
+    client.get(table, key, {options.level, options.timeout, options.bulk || bulk}, std::move(then));
+  };
+  const auto policy = [bytes_max](const MultiGet::Received& received) -> base::Result<MultiGet::Pace> {
+    TRY(check_get_many_bytes(received.bytes, bytes_max));
+    return MultiGet::Pace{kGetsInFlight, received.bytes >= kBulkGetBytes};
+  };
+  std::make_shared<MultiGet>(get, std::move(keys), policy, std::move(done))->send_more();
+}
 
 base::Result<Values> within_limit(Values values, size_t bytes_max) {
   size_t bytes = 0;
@@ -92,9 +108,8 @@ base::Result<Values> within_limit(Values values, size_t bytes_max) {
 io::Task<Values> get_from_snapshots(Client& client, MapPtr map, const std::vector<std::string>& keys,
                                     const ReadDeadline& deadline, size_t bytes_max) {
   const model::Interval range{*std::ranges::min_element(keys), *std::ranges::max_element(keys) + '\0'};
-  const auto take = [&](const auto& done) { HeldSnapshots::take(client, map, range, deadline, done); };
   for (;;) {
-    CO_TRY_ASSIGN(const auto held, co_await io::await_result<HeldSnapshots::Ptr>(take));
+    CO_TRY_ASSIGN(const auto held, co_await HeldSnapshots::take(client, map, range, deadline));
     // A snapshot returns fewer values than keys only if they exceed the limit.
     auto values = co_await io::await_result<Values>([&](const auto& done) {
       std::make_shared<TableSnapshot>(client, held)->get(keys, bytes_max + 1, deadline.timeout(), done);
@@ -124,8 +139,7 @@ io::Task<model::TxnReply> validate_gets(Client& client, const std::string& table
 io::Task<Values> get_at_one_instant(Client& client, std::string table, std::vector<std::string> keys,
                                     ReadOptions options, size_t bytes_max) {
   const ReadDeadline deadline(client, options.timeout);
-  const auto find_map = [&](const auto& done) { with_table_map(client, table, deadline, done); };
-  CO_TRY_ASSIGN(auto map, co_await io::await_result<MapPtr>(find_map));
+  CO_TRY_ASSIGN(auto map, co_await table_map(client, table, deadline));
   if (reads_one_instant(*map, options.level)) {
     std::vector<model::TxnOp> gets;
     gets.reserve(keys.size());
@@ -144,9 +158,8 @@ io::Task<Values> get_at_one_instant(Client& client, std::string table, std::vect
   InstantPlan plan;
   for (auto step = InstantPlan::Step::read; step == InstantPlan::Step::read;) {
     options.timeout = deadline.left();
-    auto values = co_await io::await_result<Values>([&](const auto& done) {
-      std::make_shared<MultiGet>(client, table, keys, options, bytes_max, done)->send_more();
-    });
+    auto values = co_await io::await_result<Values>(
+        [&](const auto& done) { get_each_key(client, table, keys, options, bytes_max, done); });
     if (auto other = map_with_other_replication(client, *map)) map = std::move(other);
     if (!values || !reads_one_instant(*map, options.level)) co_return values;
     step = plan.validated(validation_verdict(co_await validate_gets(client, table, keys, *values, deadline)));
@@ -156,114 +169,68 @@ io::Task<Values> get_at_one_instant(Client& client, std::string table, std::vect
 }
 
 // Reads the keys of a range page by page, and counts or deletes them.
-class RangeWalk : public std::enable_shared_from_this<RangeWalk> {
- public:
-  RangeWalk(Client& client, model::ScanRequest range, RangeOptions options, bool deletes, Done<uint64_t> done)
-      : client_(client),
-        range_(std::move(range)),
-        options_(std::move(options)),
-        deletes_(deletes),
-        done_(std::move(done)) {
-    range_.keys_only = true;
-    range_.limit = deletes ? kKeysPerDelete : 0;
-    if (!deletes) range_.count_except.emplace();
-  }
-
-  void read_page() {
-    const auto done = std::bind_front(&RangeWalk::take_page, shared_from_this());
-    deletes_ ? pages_.scan(range_, options_.timeout, done) : instant_.scan(range_, options_.timeout, done);
-  }
-
- private:
-  void take_page(base::Result<model::ScanReply> page) {
-    if (!page) return fail(std::move(page).error());
-    range_.cursor = std::move(page->cursor);
+io::Task<uint64_t> walk_range(Client& client, model::ScanRequest range, RangeOptions options, bool deletes) {
+  range.keys_only = true;
+  range.limit = deletes ? kKeysPerDelete : 0;
+  if (!deletes) range.count_except.emplace();
+  uint64_t total = 0;
+  ReadAhead pages(client, {.memory = kCountReadAhead});  // for deleting, which needs no instant
+  InstantScan instant(client, {.memory = kCountReadAhead, .restarted = [&total] { total = 0; }});
+  const auto stop = [&](base::Error error) {
+    if (deletes && total > 0)
+      error.text += "; at least " + std::to_string(total) + " records were deleted, run the command again";
+    return base::fail(std::move(error));
+  };
+  for (;;) {
+    auto page = co_await io::await_result<model::ScanReply>([&](const auto& done) {
+      deletes ? pages.scan(range, options.timeout, done) : instant.scan(range, options.timeout, done);
+    });
+    if (!page) co_return stop(page.error());
+    range.cursor = std::move(page->cursor);
     const size_t count = page->records.size() + page->counted.value_or(0);
-    if (!deletes_ || count == 0) return advance(count);
-    std::vector<model::BatchOp> ops;
-    ops.reserve(count);
-    for (auto& record : page->records) ops.push_back({.op = model::Op::del, .key = std::move(record.key), .value = {}});
-    client_.batch(range_.table, std::move(ops),
-                  {.level = options_.write_level, .timeout = options_.timeout, .may_divide = true},
-                  [self = shared_from_this(), count](base::Result<model::WriteReply> reply) {
-                    reply ? self->advance(count) : self->fail(std::move(reply).error());
-                  });
+    if (deletes && count != 0) {
+      std::vector<model::BatchOp> ops;
+      ops.reserve(count);
+      for (auto& record : page->records)
+        ops.push_back({.op = model::Op::del, .key = std::move(record.key), .value = {}});
+      const WriteOptions write{.level = options.write_level, .timeout = options.timeout, .may_divide = true};
+      const auto deleted = co_await io::await_result<model::WriteReply>(
+          [&](const auto& done) { client.batch(range.table, std::move(ops), write, done); });
+      if (!deleted) co_return stop(deleted.error());
+    }
+    total += count;
+    const bool wanted = !options.progress || options.progress(total);
+    if (range.cursor.empty()) co_return total;
+    if (!wanted) co_return stop({Code::unavailable, "the operation was cancelled"});
   }
-
-  void advance(size_t count) {
-    total_ += count;
-    const bool wanted = !options_.progress || options_.progress(total_);
-    if (range_.cursor.empty()) return done_(total_);
-    wanted ? read_page() : fail({Code::unavailable, "the operation was cancelled"});
-  }
-
-  void fail(base::Error error) {
-    if (deletes_ && total_ > 0)
-      error.text += "; at least " + std::to_string(total_) + " records were deleted, run the command again";
-    done_(base::fail(std::move(error)));
-  }
-
-  Client& client_;
-  ReadAhead pages_{client_, {.memory = kCountReadAhead}};  // for deleting, which needs no instant
-  InstantScan instant_{client_, {.memory = kCountReadAhead, .restarted = [this] { total_ = 0; }}};
-  model::ScanRequest range_;
-  const RangeOptions options_;
-  const bool deletes_;
-  Done<uint64_t> done_;
-  uint64_t total_ = 0;
-};
+}
 
 // Asks one partition server after another, because any of them may be down or starting.
-class TableSearch : public std::enable_shared_from_this<TableSearch> {
- public:
-  TableSearch(Client& client, base::Duration timeout, Done<std::vector<model::ListedTable>> done)
-      : client_(client), deadline_(client.loop().now() + timeout), done_(std::move(done)) {}
-
-  void start_round() {
-    client_.servers().refresh([self = shared_from_this()] {
-      const auto* denial = self->client_.servers().denial();
-      denial ? self->done_(base::fail(*denial)) : self->ask_servers();
-    });
-  }
-
- private:
+io::Task<std::vector<model::ListedTable>> search_tables(Client& client, base::Instant deadline) {
   static constexpr base::Duration kPerServer = std::chrono::seconds(1), kPause = std::chrono::milliseconds(100);
-
-  void ask_servers() {
-    if (cancellation_.cancelled()) return done_(base::fail(Cancellation::error()));
-    auto& connections = client_.connections();
-    const auto servers = connections.partition_servers();
-    Hedge hedge{.servers = servers.size(), .deadline = deadline_};
-    hedge.ask = [this, servers](size_t i, base::Duration time_left, Hedge::Done done) {
-      client_.call(servers[i], kRpc.tables, {}, std::min(time_left, kPerServer), std::move(done));
+  const auto cancellation = Cancellation::current();  // refresh() does not restore the scope
+  base::Result<model::TablesReply> reply = base::fail(Code::unavailable, "no partition server is reachable");
+  for (;;) {
+    co_await io::wait([&client](const io::Wake& wake) { client.servers().refresh(wake); });
+    if (const auto* denial = client.servers().denial()) co_return base::fail(*denial);
+    if (cancellation.cancelled()) co_return base::fail(Cancellation::error());
+    const auto servers = client.connections().partition_servers();
+    Hedge hedge{.servers = servers.size(), .deadline = deadline};
+    hedge.ask = [&](size_t i, base::Duration time_left, Hedge::Done done) {
+      client.call(servers[i], kRpc.tables, {}, std::min(time_left, kPerServer), std::move(done));
     };
-    hedge.settles = [this](size_t, const Hedge::Reply& reply) { return receive(reply); };
-    hedge.exhausted = std::bind_front(&TableSearch::end_round, shared_from_this());
-    run_hedged(connections.timers(), std::move(hedge));
+    hedge.settles = [&reply](size_t, const Hedge::Reply& bytes) {
+      reply = bytes.and_then(wire::decode<model::TablesReply>);
+      return reply || reply.error().code == Code::denied;
+    };
+    (void)co_await ask_hedged(client.connections().timers(), std::move(hedge));
+    if (reply) co_return std::move(reply->tables);
+    auto& error = reply.error();
+    if (error.code == Code::outcome_unknown) error.code = Code::unavailable;  // the request changes nothing
+    if (error.code != Code::unavailable || deadline - client.loop().now() <= kPause) co_return base::fail(error);
+    co_await io::sleep(client, kPause);
   }
-
-  void end_round() {
-    if (last_.code != Code::unavailable || deadline_ - client_.loop().now() <= kPause) return done_(base::fail(last_));
-    client_.after(kPause, std::bind_front(&TableSearch::start_round, shared_from_this()));
-  }
-
-  bool receive(const Hedge::Reply& bytes) {
-    const auto reply = bytes ? wire::decode<model::TablesReply>(*bytes) : base::fail(bytes.error());
-    if (reply || reply.error().code == Code::denied) {
-      done_(reply.transform([](const model::TablesReply& listed) { return listed.tables; }));
-      return true;
-    }
-    last_ = reply.error();
-    if (last_.code == Code::outcome_unknown) last_.code = Code::unavailable;  // the request changes nothing
-    return false;
-  }
-
-  Client& client_;
-  const base::Instant deadline_;
-  Done<std::vector<model::ListedTable>> done_;
-  const Cancellation cancellation_ = Cancellation::current();
-  base::Error last_{Code::unavailable, "no partition server is reachable"};
-};
+}
 
 }  // namespace
 
@@ -275,9 +242,18 @@ void get_many(Client& client, const std::string& table, std::vector<std::string>
                                            std::to_string(kGetManyKeysMax)));
     });
   if (keys.empty()) return client.loop().defer([done = std::move(done)] { done(Values{}); });
-  if (keys.size() == 1)
-    return std::make_shared<MultiGet>(client, table, std::move(keys), options, bytes_max, std::move(done))->send_more();
+  if (keys.size() == 1) return get_each_key(client, table, std::move(keys), options, bytes_max, std::move(done));
   io::spawn(get_at_one_instant(client, table, std::move(keys), options, bytes_max), std::move(done));
+}
+
+void get_leading(GetOne get, std::vector<std::string> keys, size_t bytes_max, Done<Values> done) {
+  // Few requests are in flight unless the values have proved small, because each can return 1 MiB.
+  const auto policy = [bytes_max](const MultiGet::Received& received) {
+    const bool large = received.largest >= kLargeGetValueBytes;
+    const size_t in_flight = large || received.replies < kLargeGetsInFlight ? kLargeGetsInFlight : kGetsInFlight;
+    return MultiGet::Pace{received.bytes < bytes_max ? in_flight : 0, large};
+  };
+  std::make_shared<MultiGet>(std::move(get), std::move(keys), policy, std::move(done))->send_more();
 }
 
 model::ScanRequest prefix_range(const std::string& table, const std::string& prefix) {
@@ -290,15 +266,15 @@ model::ScanRequest prefix_range(const std::string& table, const std::string& pre
 
 void count_range(Client& client, model::ScanRequest range, RangeOptions options, Done<uint64_t> done) {
   const auto table = range.table;
-  client.with_map(
-      table, {},
-      [&client, range = std::move(range), options = std::move(options),
-       done = std::move(done)](const base::Result<MapPtr>& map) mutable {
-        // Without a map, the scan retries the lookup or reports the error.
-        if (range.level == model::Level::unspecified)
-          range.level = map ? model::default_read_level(**map, model::Level::majority) : model::Level::majority;
-        std::make_shared<RangeWalk>(client, std::move(range), std::move(options), false, std::move(done))->read_page();
-      });
+  client.with_map(table, {},
+                  [&client, range = std::move(range), options = std::move(options),
+                   done = std::move(done)](const base::Result<MapPtr>& map) mutable {
+                    // Without a map, the scan retries the lookup or reports the error.
+                    if (range.level == model::Level::unspecified)
+                      range.level =
+                          map ? model::default_read_level(**map, model::Level::majority) : model::Level::majority;
+                    io::spawn(walk_range(client, std::move(range), std::move(options), false), std::move(done));
+                  });
 }
 
 base::Status check_bounded(const model::ScanRequest& range) {
@@ -322,12 +298,12 @@ void remove_range(Client& client, model::ScanRequest range, RangeOptions options
                       "the range includes records that are reserved for respgate; delete Redis keys instead, and a "
                       "gateway frees their pages"));
     });
-  std::make_shared<RangeWalk>(client, std::move(range), std::move(options), deletes, std::move(done))->read_page();
+  io::spawn(walk_range(client, std::move(range), std::move(options), deletes), std::move(done));
 }
 
 void list_tables(Client& client, base::Duration timeout, Done<std::vector<model::ListedTable>> done) {
-  std::make_shared<TableSearch>(client, timeout.count() > 0 ? timeout : client.default_timeout(), std::move(done))
-      ->start_round();
+  if (timeout.count() <= 0) timeout = client.default_timeout();
+  io::spawn(search_tables(client, client.loop().now() + timeout), std::move(done));
 }
 
 }  // namespace cantle::client

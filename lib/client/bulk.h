@@ -26,6 +26,12 @@ using Values = std::vector<std::optional<model::GetReply>>;
 void get_many(Client& client, const std::string& table, std::vector<std::string> keys, const ReadOptions& options,
               Done<Values> done, size_t bytes_max = kGetManyBytesMax);
 
+// Calls `done` from the loop, with not_found for an absent key. `bulk` is as in ReadOptions.
+using GetOne = std::function<void(const std::string& key, bool bulk, Done<model::GetReply> done)>;
+// Reads keys concurrently until their values have `bytes_max` bytes. The result belongs to the first keys, at least
+// one. `keys` is not empty.
+void get_leading(GetOne get, std::vector<std::string> keys, size_t bytes_max, Done<Values> done);
+
 // Selects the keys that start with `prefix`; all keys if it is empty.
 model::ScanRequest prefix_range(const std::string& table, const std::string& prefix);
 

@@ -3,10 +3,10 @@
 #include <algorithm>
 #include <functional>
 
-#include "lib/client/await.h"
 #include "lib/client/transport/connections.h"
 #include "lib/common/base/backoff.h"
 #include "lib/common/base/retryable.h"
+#include "lib/common/io/task_deadline.h"
 #include "lib/common/model/fence.h"
 #include "lib/common/model/messages/mark_lapse.h"
 #include "lib/common/model/messages/methods.h"
@@ -29,6 +29,11 @@ std::optional<model::ServerId> snapshot_coordinator(Client& client, const std::s
     if (const auto* server = client.servers().find(replica.server); server && server->live && suits_clients(*server))
       return replica.server;
   return std::nullopt;
+}
+
+io::Task<> refresh_for_mark(Servers& servers) {
+  co_await io::wait([&servers](const io::Wake& wake) { servers.refresh(wake); });
+  co_return base::ok();
 }
 
 }  // namespace
@@ -60,24 +65,12 @@ base::Result<model::ServerId> any_server(Client& client) {
 }
 
 base::Result<model::Mark> Marker::attempt(model::MarkRequest request) {
-  const auto now = client_.loop().refresh_now();
-  const bool time_only = request.tables.empty();
-  if (failures_ > 0)
-    (void)await<base::Nothing>(client_.loop(), kMapTimeout,
-                               [&](const auto& done) { client_.servers().refresh([done] { done(base::ok()); }); });
-  const auto begin = [&](const auto& done) { send(std::move(request), done); };
-  return conclude(await<model::Mark>(client_.loop(), 2 * model::mark_time_limit(lapse_ms_), begin), now, time_only);
+  const auto begun = client_.loop().refresh_now();
+  if (failures_ > 0) (void)io::sync_wait(client_.loop(), kMapTimeout, refresh_for_mark(client_.servers()));
+  return io::sync_wait(client_.loop(), 2 * model::mark_time_limit(lapse_ms_), send(std::move(request), begun));
 }
 
-void Marker::attempt_async(model::MarkRequest request, const Done<model::Mark>& done) {
-  const bool time_only = request.tables.empty();
-  if (failures_ > 0) client_.servers().refresh([] {});
-  send(std::move(request), [this, done, time_only, now = client_.loop().now()](base::Result<model::Mark> mark) {
-    done(conclude(std::move(mark), now, time_only));
-  });
-}
-
-void Marker::send(model::MarkRequest request, const Done<model::Mark>& done) const {
+io::Task<model::Mark> Marker::send(model::MarkRequest request, base::Instant begun) {
   for (auto& table : request.tables) table.timeline = table.timeline.value_or(model::Timeline{});
   request.lapse_ms = lapse_ms_;
   const auto now = client_.loop().now();
@@ -87,10 +80,12 @@ void Marker::send(model::MarkRequest request, const Done<model::Mark>& done) con
   // A reader that is waiting for its turn stays with the shared coordinator, but now and then tries another.
   if (request.snapshots && !request.tables.empty() && (failures_ == 0 || (refused_since_ && failures_ % 4 != 0)))
     if (const auto shared = snapshot_coordinator(client_, request.tables.front().name)) server = *shared;
-  if (!server) return done(base::fail(server.error()));
-  client_.call(*server, request.fence != 0 ? kRpc.fence : kRpc.mark, wire::encode(request),
-               model::mark_time_limit(lapse_ms_),
-               [done](const auto& bytes) { done(bytes.and_then(wire::decode<model::Mark>)); });
+  const auto bytes = co_await io::await_result<std::string_view>([&](const auto& done) {
+    if (!server) return done(base::fail(server.error()));
+    client_.call(*server, request.fence != 0 ? kRpc.fence : kRpc.mark, wire::encode(request),
+                 model::mark_time_limit(lapse_ms_), done);
+  });
+  co_return conclude(bytes.and_then(wire::decode<model::Mark>), begun, request.tables.empty());
 }
 
 base::Result<model::Mark> Marker::conclude(base::Result<model::Mark> mark, base::Instant sent, bool time_only) {

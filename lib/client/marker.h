@@ -1,10 +1,11 @@
 // Marker: takes marks (lib/common/model/messages/mark_messages.h) and sets fences (lib/common/model/fence.h), for
-// tools. Calls run the client's loop.
+// tools. Calls other than send() run the client's loop.
 #pragma once
 
 #include <vector>
 
 #include "lib/client/client.h"
+#include "lib/common/io/task.h"
 #include "lib/common/model/messages/mark_messages.h"
 
 namespace cantle::client {
@@ -24,8 +25,9 @@ class Marker {
 
   // Without tables, the mark has only the cluster's time, or this host's if the caller's roles do not allow marks.
   base::Result<model::Mark> attempt(model::MarkRequest request);
-  // The same without running the loop. This object must live until `done`, which may be called from inside the call.
-  void attempt_async(model::MarkRequest request, const Done<model::Mark>& done);
+  // The request of an attempt that began at `begun`, for a caller that cannot run the loop. After a failure, the caller
+  // refreshes the client's servers.
+  io::Task<model::Mark> send(model::MarkRequest request, base::Instant begun);
   base::Result<model::Mark> take(const model::MarkRequest& request, base::Duration timeout);
   // Gives all partitions one new fence, which every range of the result has. After an error, some may have it.
   base::Result<model::Mark> fence(const std::vector<MapPtr>& tables, bool closed, base::Duration timeout);
@@ -33,7 +35,6 @@ class Marker {
   bool is_queued() const { return refused_since_.has_value(); }
 
  private:
-  void send(model::MarkRequest request, const Done<model::Mark>& done) const;
   base::Result<model::Mark> conclude(base::Result<model::Mark> mark, base::Instant sent, bool time_only);
 
   Client& client_;

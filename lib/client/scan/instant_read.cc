@@ -13,14 +13,15 @@ bool reads_one_instant(const model::Metadata& map, model::Level level) {
   return model::is_linearizable(level == model::Level::unspecified ? model::default_read_level(map, level) : level);
 }
 
-void with_table_map(Client& client, const std::string& table, const ReadDeadline& deadline, const Done<MapPtr>& done) {
-  if (auto map = client.map_in_hand(table)) return done(std::move(map));
-  client.with_map(table, {}, [&client, table, deadline, done](base::Result<MapPtr> map) {
-    if (Cancellation::current().cancelled()) return done(base::fail(Cancellation::error()));
+io::Task<MapPtr> table_map(Client& client, std::string table, ReadDeadline deadline) {
+  for (;;) {
+    if (auto cached = client.map_in_hand(table)) co_return cached;
+    auto map = co_await io::await_result<MapPtr>([&](const auto& done) { client.with_map(table, {}, done); });
+    if (Cancellation::current().cancelled()) co_return base::fail(Cancellation::error());
     if (!map && map.error().code == base::Code::outcome_unknown) map.error().code = base::Code::unavailable;
-    if (map || !base::is_retryable(map.error().code) || deadline.passed()) return done(std::move(map));
-    client.after(kMapRefreshMin, [&client, table, deadline, done] { with_table_map(client, table, deadline, done); });
-  });
+    if (map || !base::is_retryable(map.error().code) || deadline.passed()) co_return map;
+    co_await io::sleep(client, kMapRefreshMin);
+  }
 }
 
 MapPtr map_with_other_replication(const Client& client, const model::Metadata& map) {

@@ -7,6 +7,7 @@
 #include "lib/client/client.h"
 #include "lib/client/scan/logic/instant_plan.h"
 #include "lib/common/io/loop.h"
+#include "lib/common/io/task.h"
 #include "lib/common/model/messages/txn_messages.h"
 
 namespace cantle::client {
@@ -39,9 +40,15 @@ class ReadDeadline {
 
 bool reads_one_instant(const model::Metadata& map, model::Level level);
 
-// Calls `done` with the table's map, at once if it is cached. It retries, because without a map nobody knows whether a
-// read needs one instant.
-void with_table_map(Client& client, const std::string& table, const ReadDeadline& deadline, const Done<MapPtr>& done);
+// Returns the table's map, at once if it is cached. It retries, because without a map nobody knows whether a read needs
+// one instant.
+io::Task<MapPtr> table_map(Client& client, std::string table, ReadDeadline deadline);
+
+// Continues from the loop. A task awaits it before it returns a result that needed no request, so that `done` is not
+// called from inside the call.
+inline auto return_to_loop(Client& client) {
+  return io::wait([&client](const io::Wake& wake) { client.defer(wake); });
+}
 
 // The client's current map if the table has been created again with another kind of replication; otherwise null. A read
 // that was planned by `map` must then start again.

@@ -5,10 +5,11 @@
 #include <optional>
 #include <utility>
 
-#include "lib/client/scan/scan_head.h"
 #include "lib/client/scan/small_scan.h"
 #include "lib/client/scan/snapshots.h"
 #include "lib/client/scan_release.h"
+#include "lib/common/base/lifetime.h"
+#include "lib/common/io/task.h"
 #include "lib/common/model/scan_filter.h"
 
 namespace cantle::client {
@@ -29,42 +30,75 @@ std::string stateless_cursor(std::string cursor) {
   return model::encode_cursor({position->reverse, position->bound, position->lsn});
 }
 
+struct ScanHead {
+  model::ScanReply page;
+  HeldSnapshots::Ptr rest;  // null if the page ends the range
+};
+
+// Only a range within one partition has a head.
+bool has_scan_head(const model::Metadata& map, const model::ScanRequest& request) {
+  const auto keys = model::key_mapping(map).scan_interval({request.begin, request.end});
+  const auto* first = model::scan_partition(map, {keys.begin, false});
+  return !keys.empty() && first != nullptr && first->interval.contains(keys);
+}
+
+// Begins a scan of unknown length with one small page, because its caller may stop after the first record. If the range
+// is longer, the leader keeps a snapshot of it, which pauses no writes.
+// Empty: the leader cannot guarantee one instant in this way, for example during a transaction across partitions.
+io::Task<std::optional<ScanHead>> scan_head(Client& client, MapPtr map, model::ScanRequest request,
+                                            ReadDeadline deadline) {
+  request.limit = kScanHeadRecords;
+  request.bytes = request.bytes == 0 ? kScanHeadBytes : std::min(request.bytes, kScanHeadBytes);
+  request.level = model::Level::linearizable;
+  request.brief = request.keep = true;
+  const auto scan = [&](const auto& done) { client.scan(std::move(request), deadline.left(), done); };
+  CO_TRY_ASSIGN(auto page, co_await io::await_result<model::ScanReply>(scan));
+  const bool whole = page.whole == true;
+  if (whole && page.cursor.empty()) co_return ScanHead{std::move(page), nullptr};
+  const auto cursor = model::decode_cursor(page.cursor);
+  if (!whole || !cursor || cursor->kept == 0) co_return std::nullopt;
+  auto rest = HeldSnapshots::hold(client, {map, {ScanSnapshot{"", cursor->server, cursor->kept}}});
+  // The table may have been created again, with another keyspace.
+  const auto current = client.map_in_hand(map->name);
+  if (!current || current->table != map->table) co_return std::nullopt;
+  co_return ScanHead{std::move(page), std::move(rest)};
+}
+
 }  // namespace
 
 // --- streams ------------------------------------------------------------------------------------------
 
-// The caller's callback travels with the requests, so that one that owns the scan forms no cycle.
-class InstantScan::Stream : public std::enable_shared_from_this<Stream> {
+// Each page is a spawned task, which only its requests keep alive, so that a `done` that owns the scan forms no cycle.
+// Every wait is guarded by `attempt_`, so the task goes no further once the scan has been released or destroyed.
+class InstantScan::Stream {
  public:
-  using PageDone = Done<model::ScanReply>;
-
   Stream(Client& client, InstantScanOptions options) : client_(client), options_(std::move(options)) {}
 
-  void next(model::ScanRequest request, base::Duration timeout, PageDone done) {
+  void next(model::ScanRequest request, base::Duration timeout, Done<model::ScanReply> done) {
     deadline_.emplace(client_, timeout, options_.patience);
-    if (ended_ || (map_ && request.cursor != request_.cursor)) {
-      const base::Error error(base::Code::invalid, "the request does not continue the scan; start a new scan");
-      return client_.defer([done = std::move(done), error, weak = weak_from_this()] {
-        if (!weak.expired()) done(base::fail(error));
-      });
-    }
+    if (ended_ || (map_ && request.cursor != request_.cursor))
+      return client_.defer(lifetime_.guard([done = std::move(done)] {
+        done(base::fail(base::Code::invalid, "the request does not continue the scan; start a new scan"));
+      }));
     if (map_) {
       is_at_head_ = false;
       request_.limit = request.limit;
-      return read(done);
+    } else {
+      request_ = std::move(request);
+      if (!request_.consistent || is_instant_cursor(request_.cursor))
+        request_.cursor = stateless_cursor(std::move(request_.cursor));
+      first_cursor_ = request_.cursor;
     }
-    request_ = std::move(request);
-    if (!request_.consistent || is_instant_cursor(request_.cursor))
-      request_.cursor = stateless_cursor(std::move(request_.cursor));
-    first_cursor_ = request_.cursor;
-    with_table_map(client_, request_.table, *deadline_, then(&Stream::begin, std::move(done)));
+    io::spawn(next_page(), std::move(done));
   }
 
   void release(const std::function<void()>& done) {
-    ended_ = released_ = true;
+    ended_ = true;
+    attempt_.end();
     small_.reset();
-    if (pages_) pages_->stop();
-    if (held_) return held_->release(done);
+    const auto held = held_;
+    if (pages_) pages_->stop();  // may destroy this object, by dropping a callback that owns it
+    if (held) return held->release(done);
     if (done) done();
   }
 
@@ -72,50 +106,74 @@ class InstantScan::Stream : public std::enable_shared_from_this<Stream> {
   std::shared_ptr<const model::Mark> mark() const { return held_ ? held_->set().mark : nullptr; }
 
  private:
+  // Awaits a task that runs to its end even if the scan does not, so that the snapshots that it takes are released.
   template <class T>
-  Done<T> then(void (Stream::*step)(const PageDone&, base::Result<T>), PageDone done) {
-    return [weak = weak_from_this(), step, attempt = attempt_, done = std::move(done)](base::Result<T> result) {
-      if (const auto self = weak.lock(); self && !self->released_ && self->attempt_ == attempt)
-        (self.get()->*step)(done, std::move(result));
-    };
+  auto detached(io::Task<T> task) {
+    return io::await_result<T>(
+        [this, task = std::move(task)](const auto& done) mutable { io::spawn(std::move(task), attempt_.guard(done)); });
   }
 
-  void begin(const PageDone& done, base::Result<MapPtr> map) {
-    if (!map) return deliver(done, base::fail(std::move(map).error()));
-    map_ = std::move(*map);
-    attempt_++;
+  io::Task<model::ScanReply> next_page() {
+    auto reading = map_ ? read() : find_map_and_begin();
+    auto page = co_await reading;
+    while (auto map = prepare_restart(page)) page = co_await begin(std::move(map));
+    has_delivered_ = true;
+    if (page) {
+      has_records_ = has_records_ || !page->records.empty() || page->counted.value_or(0) != 0;
+      request_.cursor = page->cursor;
+      left_ -= std::min<uint64_t>(left_, page->records.size());
+      if (!is_instant_ && request_.consistent) hold_snapshot_of(page->cursor);
+    }
+    ended_ = !page || page->cursor.empty() || left_ == 0;
+    if (ended_ && pages_) pages_->stop();
+    // Waiting for the release would add a third round trip to a short scan. If the caller exits first, the server drops
+    // the snapshot with the connection.
+    if (ended_ && is_unmarked_) held_.reset();
+    // The caller may exit as soon as it has the last page.
+    if (ended_ && held_) co_await io::wait([this](const io::Wake& wake) { held_->release(attempt_.guard(wake)); });
+    co_return page;
+  }
+
+  io::Task<model::ScanReply> find_map_and_begin() {
+    CO_TRY_ASSIGN(auto map, co_await detached(table_map(client_, request_.table, *deadline_)));
+    co_return co_await begin(std::move(map));
+  }
+
+  // Chooses the mechanism for a new instant, and returns its first page.
+  io::Task<model::ScanReply> begin(MapPtr map) {
+    map_ = std::move(map);
+    attempt_.renew();
     left_ = options_.limit != 0 ? options_.limit : UINT64_MAX;
     pages_.reset();
     small_.reset();
+    small_replies_ = small_records_ = 0;
     held_.reset();
     is_at_head_ = is_unmarked_ = false;
     is_instant_ = reads_one_instant(*map_, request_.level);
-    if (!is_instant_) {
-      pages_.emplace(client_, ReadAheadOptions{.memory = options_.memory});
-      return read(done);
+    if (is_instant_ && !request_.consistent) {
+      if (left_ > kSmallLimitMax && page_records() >= kScanHeadRecords && has_scan_head(*map_, request_)) {
+        CO_TRY_ASSIGN(auto head, co_await detached(scan_head(client_, map_, request_, *deadline_)));
+        if (head && head->rest) hold_rest(std::move(head->rest));
+        if (head) co_return std::move(head->page);
+      }
+      const PageSize whole{.bytes = SIZE_MAX, .exact = true};
+      auto small = scan_small(client_, map_->partitions.size(), request_, options_.limit, whole, *deadline_);
+      CO_TRY_ASSIGN(small_, co_await detached(std::move(small)));
+      if (small_) co_return next_of_small();
     }
-    if (request_.consistent) return take_small(done, SmallPage());
-    if (left_ <= kSmallLimitMax || page_records() < kScanHeadRecords || !has_scan_head(*map_, request_))
-      return take_head(done, std::optional<ScanHead>());
-    scan_head(client_, map_, request_, *deadline_, then(&Stream::take_head, done));
+    if (is_instant_) {
+      const model::Interval keys{request_.begin, request_.end};
+      CO_TRY_ASSIGN(held_, co_await detached(HeldSnapshots::take(client_, map_, keys, *deadline_)));
+    }
+    pages_.emplace(client_, held_ ? held_->source(options_.memory) : ReadAheadOptions{.memory = options_.memory});
+    co_return co_await read();
   }
 
-  void take_head(const PageDone& done, base::Result<std::optional<ScanHead>> result) {
-    if (!result) return deliver(done, base::fail(std::move(result).error()));
-    auto& head = *result;
-    if (!head)
-      return io::spawn(scan_small(client_, map_->partitions.size(), request_, options_.limit,
-                                  {.bytes = SIZE_MAX, .exact = true}, *deadline_),
-                       then(&Stream::take_small, done));
-    held_ = std::move(head->rest);
-    is_at_head_ = is_unmarked_ = held_ != nullptr;
-    if (held_) {
-      pages_.emplace(client_, held_->source(options_.memory));
-      client_.after(kReadRestAfter, [weak = weak_from_this()] {
-        if (const auto self = weak.lock()) self->read_rest();
-      });
-    }
-    deliver(done, std::move(head->page));
+  void hold_rest(HeldSnapshots::Ptr rest) {
+    held_ = std::move(rest);
+    is_at_head_ = is_unmarked_ = true;
+    pages_.emplace(client_, held_->source(options_.memory));
+    client_.after(kReadRestAfter, lifetime_.guard([this] { read_rest(); }));
   }
 
   // So that a small scan does not depend on its server while the caller works, and gives the snapshot back.
@@ -123,29 +181,13 @@ class InstantScan::Stream : public std::enable_shared_from_this<Stream> {
     if (!is_at_head_ || !held_ || ended_ || request_.count_except) return;
     auto request = request_;
     request.limit = kSmallReadRecords;
-    held_->source(0).source(std::move(request), deadline_->timeout(), then(&Stream::take_rest, nullptr));
-  }
-
-  void take_rest(const PageDone& /*done*/, base::Result<model::ScanReply> page) {
-    if (!is_at_head_ || !page || !page->cursor.empty()) return;
-    const SmallRead::Reply reply{page->records.size(), "", page->lsn};
-    small_ = SmallRead{std::move(*page), {reply}};
-    held_.reset();
-  }
-
-  void take_small(const PageDone& done, base::Result<SmallPage> page) {
-    if (!page) return deliver(done, base::fail(std::move(page).error()));
-    small_ = std::move(*page);
-    small_replies_ = small_records_ = 0;
-    if (small_) return deliver(done, next_of_small());
-    HeldSnapshots::take(client_, map_, {request_.begin, request_.end}, *deadline_, then(&Stream::take_held, done));
-  }
-
-  void take_held(const PageDone& done, base::Result<HeldSnapshots::Ptr> held) {
-    if (!held) return deliver(done, base::fail(std::move(held).error()));
-    held_ = std::move(*held);
-    pages_.emplace(client_, held_->source(options_.memory));
-    read(done);
+    const auto keep = [this](base::Result<model::ScanReply> page) {
+      if (!is_at_head_ || !page || !page->cursor.empty()) return;
+      const SmallRead::Reply reply{page->records.size(), "", page->lsn};
+      small_ = SmallRead{std::move(*page), {reply}};
+      held_.reset();
+    };
+    held_->source(0).source(std::move(request), deadline_->timeout(), attempt_.guard(keep));
   }
 
   uint32_t page_records() const {
@@ -153,14 +195,15 @@ class InstantScan::Stream : public std::enable_shared_from_this<Stream> {
     return request_.limit != 0 ? std::min(request_.limit, most) : most;
   }
 
-  void read(const PageDone& done) {
-    if (small_)
-      return client_.defer(
-          [deliver = then(&Stream::deliver, done), page = next_of_small()]() mutable { deliver(std::move(page)); });
-    auto request = request_;
-    request.limit = page_records();
-    if (held_ && !has_delivered_ && left_ > kSmallLimitMax) request.limit = std::min(request.limit, kScanHeadRecords);
-    pages_->scan(std::move(request), deadline_->timeout(), then(&Stream::deliver, done));
+  io::Task<model::ScanReply> read() {
+    co_return co_await io::await_result<model::ScanReply>([this](const auto& done) {
+      if (small_)
+        return client_.defer(attempt_.guard([done, page = next_of_small()]() mutable { done(std::move(page)); }));
+      auto request = request_;
+      request.limit = page_records();
+      if (held_ && !has_delivered_ && left_ > kSmallLimitMax) request.limit = std::min(request.limit, kScanHeadRecords);
+      pages_->scan(std::move(request), deadline_->timeout(), attempt_.guard(done));
+    });
   }
 
   // The next reply, or as much of it as the caller wants.
@@ -178,43 +221,18 @@ class InstantScan::Stream : public std::enable_shared_from_this<Stream> {
     return page;
   }
 
-  void deliver(const PageDone& done, base::Result<model::ScanReply> page) {
-    if (auto other = map_ && !has_delivered_ ? map_with_other_replication(client_, *map_) : nullptr)
-      return begin(done, std::move(other));
-    if (!page && may_restart(page.error())) return restart(done);
-    has_delivered_ = true;
-    if (page) {
-      has_records_ = has_records_ || !page->records.empty() || page->counted.value_or(0) != 0;
-      request_.cursor = page->cursor;
-      left_ -= std::min<uint64_t>(left_, page->records.size());
-      if (!is_instant_ && request_.consistent) hold_snapshot_of(page->cursor);
-    }
-    ended_ = !page || page->cursor.empty() || left_ == 0;
-    if (ended_ && pages_) pages_->stop();
-    // Waiting for the release would add a third round trip to a short scan. If the caller exits first, the server drops
-    // the snapshot with the connection.
-    if (ended_ && is_unmarked_) held_.reset();
-    if (!ended_ || !held_) return done(std::move(page));
-    // The caller may exit as soon as it has the last page.
-    held_->release(
-        [last = then(&Stream::deliver_last, done), page = std::move(page)]() mutable { last(std::move(page)); });
-  }
-
-  // Each page has a new deadline, so restarts are limited by that of the page that met the first loss.
-  bool may_restart(const base::Error& error) {
-    if (!is_instant_ || (has_records_ && !options_.restarted)) return false;
+  // Returns the map with which the scan starts again, or null if the caller gets `page`.
+  MapPtr prepare_restart(const base::Result<model::ScanReply>& page) {
+    if (auto other = map_ && !has_delivered_ ? map_with_other_replication(client_, *map_) : nullptr) return other;
+    if (page || !is_instant_ || (has_records_ && !options_.restarted)) return nullptr;
+    // Each page has a new deadline, so restarts are limited by that of the page that met the first loss.
     if (!restart_deadline_) restart_deadline_ = deadline_;
-    return restart_deadline_->allows_restart(error);
-  }
-
-  // The ranges of earlier empty pages are read again too, because the new instant can have records there.
-  void restart(const PageDone& done) {
+    if (!restart_deadline_->allows_restart(page.error())) return nullptr;
+    // The ranges of earlier empty pages are read again too, because the new instant can have records there.
     request_.cursor = first_cursor_;
     if (std::exchange(has_records_, false)) options_.restarted();
-    begin(done, map_);
+    return map_;
   }
-
-  void deliver_last(const PageDone& done, base::Result<model::ScanReply> page) { done(std::move(page)); }
 
   // At a weaker level, a consistent scan has a snapshot of one partition at a time.
   void hold_snapshot_of(const std::string& cursor) {
@@ -230,32 +248,29 @@ class InstantScan::Stream : public std::enable_shared_from_this<Stream> {
   std::optional<ReadDeadline> deadline_;  // of the current call
   std::optional<ReadDeadline> restart_deadline_;
   std::string first_cursor_;
-  uint64_t attempt_ = 0;  // callbacks of earlier attempts are dropped
-  uint64_t left_ = 0;     // records
+  uint64_t left_ = 0;  // records
   MapPtr map_;
   SmallPage small_;
   size_t small_replies_ = 0, small_records_ = 0;  // that the caller has
   HeldSnapshots::Ptr held_;
   std::optional<ReadAhead> pages_;
-  bool is_instant_ = false, has_delivered_ = false, ended_ = false, released_ = false;
+  bool is_instant_ = false, has_delivered_ = false, ended_ = false;
   bool has_records_ = false;  // the caller has records, or their number, from this attempt
   bool is_unmarked_ = false;  // `held_` is from scan_head()
   bool is_at_head_ = false;   // and the caller has not asked for a second page
+  base::Lifetime attempt_;    // of the current instant; release() ends it
+  base::Lifetime lifetime_;
 };
 
 InstantScan::InstantScan(Client& client, InstantScanOptions options)
-    : stream_(std::make_shared<Stream>(client, std::move(options))) {}
+    : stream_(std::make_unique<Stream>(client, std::move(options))) {}
 InstantScan::~InstantScan() = default;
 
 void InstantScan::scan(model::ScanRequest request, base::Duration timeout, Done<model::ScanReply> done) {
   stream_->next(std::move(request), timeout, std::move(done));
 }
 
-void InstantScan::release(const std::function<void()>& done) {
-  const auto stream = stream_;  // dropping a callback may destroy this object
-  stream->release(done);
-}
-
+void InstantScan::release(const std::function<void()>& done) { stream_->release(done); }
 bool InstantScan::standby() const { return stream_->standby(); }
 std::shared_ptr<const model::Mark> InstantScan::mark() const { return stream_->mark(); }
 
@@ -286,96 +301,66 @@ std::string advance_instant(Client& client, const std::string& table, InstantCur
   return encode_instant_cursor(cursor);
 }
 
-void read_instant_page(Client& client, const MapPtr& map, InstantCursor cursor, model::ScanRequest request,
-                       base::Duration timeout, const Done<model::ScanReply>& done) {
+io::Task<model::ScanReply> read_instant_page(Client& client, MapPtr map, InstantCursor cursor,
+                                             model::ScanRequest request, base::Duration timeout) {
   const bool first = !is_instant_cursor(request.cursor);
   request.cursor = cursor.position;
   request.consistent = true;
   renew_snapshots(client, map->name, cursor);
-  scan_full_page(client, snapshot_source(client, map, cursor.snapshots, 0), std::move(request), timeout,
-                 [&client, map, cursor, first, done](base::Result<model::ScanReply> page) {
-                   if (page) page->cursor = advance_instant(client, map->name, cursor, page->cursor);
-                   if (!page && first) send_scan_keep(client, map->name, cursor.snapshots, KeepAction::release);
-                   done(std::move(page));
-                 });
+  auto page =
+      co_await scan_full_page(client, snapshot_source(client, map, cursor.snapshots, 0), std::move(request), timeout);
+  if (page) page->cursor = advance_instant(client, map->name, cursor, page->cursor);
+  if (!page && first) send_scan_keep(client, map->name, cursor.snapshots, KeepAction::release);
+  co_return page;
 }
 
-// One call of scan_page() or scan_records() that starts a new instant.
-class InstantPage : public std::enable_shared_from_this<InstantPage> {
- public:
-  // `continues`: the page's cursor belongs to the same instant.
-  InstantPage(Client& client, model::ScanRequest request, PageSize size, bool continues, base::Duration timeout,
-              Done<model::ScanReply> done)
-      : client_(client),
-        request_(std::move(request)),
-        size_(size),
-        continues_(continues),
-        deadline_(client, timeout),
-        done_(std::move(done)) {}
-
-  void find_map() {
-    with_table_map(client_, request_.table, deadline_, [self = shared_from_this()](base::Result<MapPtr> map) {
-      map ? self->begin(std::move(*map)) : self->done_(base::fail(std::move(map).error()));
-    });
+// One attempt to read a page from a new instant. `continues`: the page's cursor belongs to the same instant.
+io::Task<model::ScanReply> read_new_instant(Client& client, MapPtr map, const model::ScanRequest& request,
+                                            PageSize size, bool continues, ReadDeadline deadline) {
+  if (!request.consistent) {
+    const PageSize small_size{size.bytes, size.exact || continues};
+    CO_TRY_ASSIGN(auto small,
+                  co_await scan_small(client, map->partitions.size(), request, request.limit, small_size, deadline));
+    if (small) co_return std::move(small->page);
   }
-
-  void begin(MapPtr map) {
-    map_ = std::move(map);
-    const auto position = model::decode_cursor(request_.consistent ? request_.cursor : std::string());
-    is_instant_ = reads_one_instant(*map_, request_.level) && !(position && position->kept != 0);
-    if (request_.consistent)
-      return is_instant_ ? take_small(SmallPage()) : client_.scan(request_, deadline_.timeout(), finisher());
-    if (!is_instant_)
-      return scan_full_page(client_, {.memory = kGatewayReadAhead}, request_, deadline_.timeout(), finisher(), size_);
-    auto size = size_;
-    size.exact = size.exact || continues_;
-    io::spawn(scan_small(client_, map_->partitions.size(), request_, request_.limit, size, deadline_),
-              std::bind_front(&InstantPage::take_small, shared_from_this()));
+  const model::Interval keys{request.begin, request.end};
+  if (continues) {
+    CO_TRY_ASSIGN(const auto set, co_await take_snapshots(client, map, keys, deadline));
+    const InstantCursor cursor{request.cursor, client.loop().wall_ms(), set.snapshots};
+    co_return co_await read_instant_page(client, set.map, cursor, request, deadline.timeout());
   }
+  CO_TRY_ASSIGN(const auto held, co_await HeldSnapshots::take(client, map, keys, deadline));
+  auto page = co_await scan_full_page(client, held->source(kGatewayReadAhead), request, deadline.timeout(), size);
+  if (page) page->cursor = stateless_cursor(std::move(page->cursor));
+  co_await io::wait([&held](const io::Wake& released) { held->release(released); });
+  co_return page;
+}
 
- private:
-  Done<model::ScanReply> finisher() { return std::bind_front(&InstantPage::finish, shared_from_this()); }
-
-  void take_small(base::Result<SmallPage> page) {
-    if (!page) return finish(base::fail(std::move(page).error()));
-    if (auto& small = *page) return finish(std::move(small->page));
-    const model::Interval keys{request_.begin, request_.end};
-    if (continues_)
-      take_snapshots(client_, map_, keys, deadline_, std::bind_front(&InstantPage::read_first, shared_from_this()));
+// One call of scan_page() or scan_records() whose cursor names no instant. A null `map` is looked up.
+io::Task<model::ScanReply> read_single_page(Client& client, MapPtr map, model::ScanRequest request, PageSize size,
+                                            bool continues, base::Duration timeout) {
+  const ReadDeadline deadline(client, timeout);
+  if (!map) {
+    CO_TRY_ASSIGN(map, co_await table_map(client, request.table, deadline));
+  }
+  const auto position = model::decode_cursor(request.consistent ? request.cursor : std::string());
+  const ReadAheadOptions ahead{.memory = kGatewayReadAhead};
+  for (;;) {
+    const bool is_instant = reads_one_instant(*map, request.level) && !(position && position->kept != 0);
+    base::Result<model::ScanReply> page;
+    if (is_instant)
+      page = co_await read_new_instant(client, map, request, size, continues, deadline);
+    else if (request.consistent)
+      page = co_await io::await_result<model::ScanReply>(
+          [&](const auto& done) { client.scan(request, deadline.timeout(), done); });
     else
-      HeldSnapshots::take(client_, map_, keys, deadline_, std::bind_front(&InstantPage::read_once, shared_from_this()));
+      page = co_await scan_full_page(client, ahead, request, deadline.timeout(), size);
+    if (auto other = map_with_other_replication(client, *map))
+      map = std::move(other);
+    else if (page || !is_instant || !deadline.allows_restart(page.error()))
+      co_return page;
   }
-
-  void read_first(const base::Result<SnapshotSet>& set) {
-    if (!set) return finish(base::fail(set.error()));
-    read_instant_page(client_, set->map, {request_.cursor, client_.loop().wall_ms(), set->snapshots}, request_,
-                      deadline_.timeout(), finisher());
-  }
-
-  void read_once(const base::Result<HeldSnapshots::Ptr>& held) {
-    if (!held) return finish(base::fail(held.error()));
-    const auto was_read = [self = shared_from_this(), snapshots = *held](base::Result<model::ScanReply> page) {
-      if (page) page->cursor = stateless_cursor(std::move(page->cursor));
-      snapshots->release([self, page = std::move(page)]() mutable { self->finish(std::move(page)); });
-    };
-    scan_full_page(client_, (*held)->source(kGatewayReadAhead), request_, deadline_.timeout(), was_read, size_);
-  }
-
-  void finish(base::Result<model::ScanReply> page) {
-    if (auto other = map_with_other_replication(client_, *map_)) return begin(std::move(other));
-    if (!page && is_instant_ && deadline_.allows_restart(page.error())) return begin(map_);
-    done_(std::move(page));
-  }
-
-  Client& client_;
-  const model::ScanRequest request_;
-  const PageSize size_;
-  const bool continues_;
-  const ReadDeadline deadline_;
-  const Done<model::ScanReply> done_;
-  MapPtr map_;
-  bool is_instant_ = false;
-};
+}
 
 }  // namespace
 
@@ -387,11 +372,11 @@ void scan_page(Client& client, const MapPtr& map, model::ScanRequest request, ba
     const auto cursor = decode_instant_cursor(request.cursor);
     if (!cursor) return client.defer([done, cursor] { done(base::fail(cursor.error())); });
     if (request.consistent || (continues && reads_one_instant(*map, request.level)))
-      return read_instant_page(client, map, *cursor, std::move(request), timeout, done);
+      return io::spawn(read_instant_page(client, map, *cursor, std::move(request), timeout), done);
   }
   if (!request.consistent) request.cursor = stateless_cursor(std::move(request.cursor));
   request.limit = std::min(request.limit, model::kScanRecordsMax);
-  std::make_shared<InstantPage>(client, std::move(request), PageSize{}, continues, timeout, done)->begin(map);
+  io::spawn(read_single_page(client, map, std::move(request), {}, continues, timeout), done);
 }
 
 bool names_snapshots(std::string_view cursor) {
@@ -419,8 +404,7 @@ void scan_records(Client& client, model::ScanRequest request, size_t bytes_max, 
   request.consistent = false;
   request.cursor = stateless_cursor(std::move(request.cursor));
   if (request.limit == 0) request.limit = model::kScanRecordsMax;
-  std::make_shared<InstantPage>(client, std::move(request), PageSize{bytes_max, true}, false, timeout, std::move(done))
-      ->find_map();
+  io::spawn(read_single_page(client, nullptr, std::move(request), {bytes_max, true}, false, timeout), std::move(done));
 }
 
 }  // namespace cantle::client

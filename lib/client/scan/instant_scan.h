@@ -2,8 +2,8 @@
 // scans are read as by read_ahead.h.
 //
 // The mechanism depends on the size of the read (logic/instant_plan.h): one reply needs nothing more, a small read is
-// validated, and a long one takes a snapshot at each leader. A stream within one partition first tries scan_head.h.
-// With `consistent`, a scan always takes snapshots.
+// validated, and a long one takes a snapshot at each leader. A stream within one partition first tries one small
+// page, for which only its leader keeps a snapshot. With `consistent`, a scan always takes snapshots.
 //
 // A read that loses a snapshot before it has returned a record starts again at a new instant, until its timeout. After
 // that, or once it has returned a record, it fails with snapshot_too_old.
@@ -63,7 +63,7 @@ class InstantScan {
 
  private:
   class Stream;
-  const std::shared_ptr<Stream> stream_;
+  const std::unique_ptr<Stream> stream_;
 };
 
 // One page from one instant, for a caller that keeps only a cursor. If the request has no limit or is `consistent`,

@@ -215,72 +215,36 @@ bool ReadAhead::idle() const {
   return std::ranges::all_of(stopping_, [](const auto& stopped) { return stopped->idle(); });
 }
 
-namespace {
-
-class FullPage : public std::enable_shared_from_this<FullPage> {
- public:
-  FullPage(Client& client, ReadAheadOptions options, model::ScanRequest request, base::Duration timeout,
-           Done<model::ScanReply> done, PageSize size, PageObserver observer)
-      : loop_(client.loop()),
-        pages_(client, std::move(options)),
-        request_(std::move(request)),
-        timeout_(timeout),
-        done_(std::move(done)),
-        size_(size),
-        observer_(std::move(observer)) {
-    if (request_.limit == 0) request_.limit = model::kScanRecordsMax;
-    if (size_.bytes == 0) size_.bytes = (scan_limit(request_.bytes, model::kScanBytesMax) + 1) / 2;
-  }
-
-  void read() {
-    pages_.scan(request_, size_.exact ? timeout_ : timeout_ - (loop_.now() - begun_),
-                std::bind_front(&FullPage::add, shared_from_this()));
-  }
-
- private:
-  void add(base::Result<model::ScanReply> part) {
-    if (!part && (size_.exact || page_.records.empty() || part.error().code == base::Code::conflict))
-      return done_(std::move(part));
-    if (!part) return done_(std::move(page_));  // the next call meets the error again
-    request_.limit -= std::min(request_.limit, static_cast<uint32_t>(part->records.size()));
+io::Task<model::ScanReply> scan_full_page(Client& client, ReadAheadOptions options, model::ScanRequest request,
+                                          base::Duration timeout, PageSize size, PageObserver observer) {
+  if (request.limit == 0) request.limit = model::kScanRecordsMax;
+  if (size.bytes == 0) size.bytes = (scan_limit(request.bytes, model::kScanBytesMax) + 1) / 2;
+  const auto elapsed = [&loop = client.loop(), begun = client.loop().now()] { return loop.now() - begun; };
+  ReadAhead pages(client, std::move(options));
+  model::ScanReply page;
+  for (size_t page_bytes = 0;;) {
+    auto part = co_await io::await_result<model::ScanReply>(
+        [&](const auto& done) { pages.scan(request, size.exact ? timeout : timeout - elapsed(), done); });
+    if (!part && (size.exact || page.records.empty() || part.error().code == base::Code::conflict)) co_return part;
+    if (!part) co_return page;  // the next call meets the error again
+    request.limit -= std::min(request.limit, static_cast<uint32_t>(part->records.size()));
     size_t bytes = 0;
     for (const auto& record : part->records) bytes += record.key.size() + record.value.size();
-    bytes_ += bytes;
-    const bool late = !size_.exact && loop_.now() - begun_ >= std::min(timeout_ / 2, kFullPageTimeMax);
-    const bool full = request_.limit == 0 || bytes_ >= size_.bytes || late;
-    const bool wanted = !observer_ || observer_(*part, bytes, full);
-    if (page_.records.empty())
-      page_.records = std::move(part->records);
+    page_bytes += bytes;
+    const bool late = !size.exact && elapsed() >= std::min(timeout / 2, kFullPageTimeMax);
+    const bool full = request.limit == 0 || page_bytes >= size.bytes || late;
+    const bool wanted = !observer || observer(*part, bytes, full);
+    if (page.records.empty())
+      page.records = std::move(part->records);
     else
-      std::ranges::move(part->records, std::back_inserter(page_.records));
-    request_.cursor = page_.cursor = part->cursor;
-    page_.lsn = part->lsn;
-    page_.txnseq = part->txnseq;
-    page_.lag_ms = std::max(page_.lag_ms, part->lag_ms);
-    if (const auto examined = part->examined) page_.examined = page_.examined.value_or(0) + *examined;
-    if (full || !wanted || page_.cursor.empty()) return done_(std::move(page_));
-    read();
+      std::ranges::move(part->records, std::back_inserter(page.records));
+    request.cursor = page.cursor = part->cursor;
+    page.lsn = part->lsn;
+    page.txnseq = part->txnseq;
+    page.lag_ms = std::max(page.lag_ms, part->lag_ms);
+    if (const auto examined = part->examined) page.examined = page.examined.value_or(0) + *examined;
+    if (full || !wanted || page.cursor.empty()) co_return page;
   }
-
-  io::Loop& loop_;
-  ReadAhead pages_;
-  model::ScanRequest request_;
-  const base::Duration timeout_;
-  const base::Instant begun_ = loop_.now();
-  Done<model::ScanReply> done_;
-  PageSize size_;
-  const PageObserver observer_;
-  model::ScanReply page_;
-  size_t bytes_ = 0;
-};
-
-}  // namespace
-
-void scan_full_page(Client& client, ReadAheadOptions options, model::ScanRequest request, base::Duration timeout,
-                    Done<model::ScanReply> done, PageSize size, PageObserver observer) {
-  std::make_shared<FullPage>(client, std::move(options), std::move(request), timeout, std::move(done), size,
-                             std::move(observer))
-      ->read();
 }
 
 }  // namespace cantle::client

@@ -19,6 +19,7 @@
 #include "lib/client/client.h"
 #include "lib/client/scan/logic/page_store.h"
 #include "lib/common/base/lifetime.h"
+#include "lib/common/io/task.h"
 
 namespace cantle::client {
 
@@ -67,7 +68,7 @@ using PageObserver = std::function<bool(const model::ScanReply& reply, size_t by
 
 // Client::scan() for a caller that keeps only a cursor between pages. It fills the page from several replies, so by
 // default the page can hold 1.5 times the requested bytes. `timeout` is positive.
-void scan_full_page(Client& client, ReadAheadOptions options, model::ScanRequest request, base::Duration timeout,
-                    Done<model::ScanReply> done, PageSize size = {}, PageObserver observer = {});
+io::Task<model::ScanReply> scan_full_page(Client& client, ReadAheadOptions options, model::ScanRequest request,
+                                          base::Duration timeout, PageSize size = {}, PageObserver observer = {});
 
 }  // namespace cantle::client

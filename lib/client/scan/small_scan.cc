@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "lib/client/txn/read_pieces.h"
+
 namespace cantle::client {
 
 io::Task<SmallPage> scan_small(Client& client, size_t partitions, model::ScanRequest request, uint64_t limit,
@@ -21,20 +23,13 @@ io::Task<SmallPage> scan_small(Client& client, size_t partitions, model::ScanReq
       step = plan.replied({bytes, reply.whole == true, reply.cursor.empty(), fills_page});
       return step == Step::read;
     };
-    const auto scan = [&](const auto& done) {
-      // The observer uses this task's variables, which are gone if it is cancelled.
-      scan_full_page(
-          client, {.memory = kGatewayReadAhead}, request, deadline.left(), done, size,
-          [&replied, wake = done.wake](const auto&... reply) { return wake.pending() && replied(reply...); });
-    };
-    CO_TRY_ASSIGN(read.page, co_await io::await_result<model::ScanReply>(scan));
+    auto scan = scan_full_page(client, {.memory = kGatewayReadAhead}, request, deadline.left(), size, replied);
+    CO_TRY_ASSIGN(read.page, co_await scan);
     // An error can end a page early, while the plan still wants to read.
     if (step == Step::read || step == Step::validate) {
       // Snapshots need no validation, so a check that is slow or fails leaves them half of the time.
-      const auto validate = [&](const auto& done) {
-        client.txn(std::move(checks), {.timeout = deadline.left() / 2}, done);
-      };
-      step = plan.validated(validation_verdict(co_await io::await_result<model::TxnReply>(validate)));
+      const TxnOptions options{.timeout = deadline.left() / 2};
+      step = plan.validated(validation_verdict(co_await send_txn(client, std::move(checks), options)));
     }
     if (step == Step::deliver) co_return SmallPage(std::move(read));
   }

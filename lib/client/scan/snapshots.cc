@@ -19,67 +19,35 @@ namespace {
 
 constexpr base::Duration kKeepSnapshotsEvery = model::kScanKeptIdle / 5;
 
-// Takes the mark of a scan.
-class ScanMarker : public std::enable_shared_from_this<ScanMarker> {
- public:
-  ScanMarker(Client& client, MapPtr map, model::Interval keys, const ReadDeadline& deadline, Done<SnapshotSet> done)
-      : client_(client),
-        map_(std::move(map)),
-        keys_(std::move(keys)),
-        deadline_(deadline),
-        done_(Cancellation::carry(std::move(done))) {}
-
-  void attempt() {
-    if (cancellation_.cancelled()) return fail(Cancellation::error());
-    auto wanted = mark_request({map_});
+// Takes the mark of a scan. `map` is replaced if the table has been created again since it was cached.
+io::Task<model::Mark> mark_with_snapshots(Client& client, MapPtr& map, const model::Interval& keys,
+                                          const ReadDeadline& deadline) {
+  Marker marker(client);
+  base::Backoff backoff(std::chrono::milliseconds(10), std::chrono::milliseconds(400));
+  // The map source outlives the client, and knows nothing of cancellation scopes.
+  const auto fetch_map = [&](const auto& done) {
+    const auto fetched = [alive = client.alive(), done](base::Result<MapPtr> fresh) {
+      if (alive) done(std::move(fresh));
+    };
+    client.maps().fetch(map->name, map, {}, kMapTimeout, Cancellation::carry(fetched));
+  };
+  while (!Cancellation::current().cancelled()) {
+    auto wanted = mark_request({map});
     wanted.snapshots = true;
-    if (const auto keys = model::key_mapping(*map_).scan_interval(keys_); !keys.empty())
-      wanted.tables.front().keys = keys;
-    marker_.attempt_async(std::move(wanted), std::bind_front(&ScanMarker::answered, shared_from_this()));
+    if (const auto routed = model::key_mapping(*map).scan_interval(keys); !routed.empty())
+      wanted.tables.front().keys = routed;
+    if (backoff.failures() > 0) client.servers().refresh([] {});
+    auto mark = co_await marker.send(std::move(wanted), client.loop().now());
+    if (mark || (deadline.passed() && !(marker.is_queued() && deadline.may_queue()))) co_return mark;
+    const auto fresh = co_await io::await_result<MapPtr>(fetch_map);
+    if (!fresh && !is_transient(fresh.error())) co_return base::fail(fresh.error());
+    if (!is_transient(mark.error()) && (!fresh || (*fresh)->table == map->table)) co_return mark;
+    if (fresh) map = *fresh;
+    const auto pause = backoff.next();
+    co_await io::sleep(client, pause + base::Duration(client.loop().random().below(pause.count())));
   }
-
- private:
-  void answered(const base::Result<model::Mark>& mark) {
-    if (mark) return finish(*mark);
-    if (deadline_.passed() && !(marker_.is_queued() && deadline_.may_queue())) return fail(mark.error());
-    // The table may have been created again since its map was cached.
-    client_.maps().fetch(map_->name, map_, {}, kMapTimeout,
-                         std::bind_front(&ScanMarker::retry, shared_from_this(), mark.error()));
-  }
-
-  void retry(const base::Error& error, const base::Result<MapPtr>& fresh) {
-    if (!client_alive_) return;
-    if (!fresh && !is_transient(fresh.error())) return fail(fresh.error());
-    if (!is_transient(error) && (!fresh || (*fresh)->table == map_->table)) return fail(error);
-    if (fresh) map_ = *fresh;
-    const auto pause = backoff_.next();
-    client_.after(pause + base::Duration(client_.loop().random().below(pause.count())),
-                  std::bind_front(&ScanMarker::attempt, shared_from_this()));
-  }
-
-  void finish(const model::Mark& mark) {
-    if (mark.ranges.empty()) return fail({base::Code::malformed, "the server's mark has no snapshots"});
-    SnapshotSet set{map_, {}, std::ranges::any_of(mark.ranges, model::may_be_partial, &model::MarkRange::fence)};
-    set.mark = std::make_shared<const model::Mark>(mark);
-    for (const auto& range : mark.ranges) set.snapshots.push_back({range.keys.begin, range.server, range.snapshot});
-    done_(std::move(set));
-  }
-
-  // An attempt can fail inside the call.
-  void fail(const base::Error& error) {
-    client_.defer([done = done_, error] { done(base::fail(error)); });
-  }
-
-  Client& client_;
-  const base::Lifetime::Token client_alive_ = client_.alive();  // the map source outlives it
-  MapPtr map_;
-  const model::Interval keys_;
-  const ReadDeadline deadline_;
-  const Done<SnapshotSet> done_;
-  const Cancellation cancellation_ = Cancellation::current();
-  Marker marker_{client_};
-  base::Backoff backoff_{std::chrono::milliseconds(10), std::chrono::milliseconds(400)};
-};
+  co_return base::fail(Cancellation::error());
+}
 
 base::Result<std::string> snapshot_cursor(const model::Metadata& map, const ScanSnapshots& snapshots,
                                           const model::ScanRequest& request) {
@@ -95,9 +63,17 @@ base::Result<std::string> snapshot_cursor(const model::Metadata& map, const Scan
 
 }  // namespace
 
-void take_snapshots(Client& client, const MapPtr& map, const model::Interval& keys, const ReadDeadline& deadline,
-                    Done<SnapshotSet> done) {
-  std::make_shared<ScanMarker>(client, map, keys, deadline, std::move(done))->attempt();
+io::Task<SnapshotSet> take_snapshots(Client& client, MapPtr map, model::Interval keys, ReadDeadline deadline) {
+  auto mark = co_await mark_with_snapshots(client, map, keys, deadline);
+  if (mark && mark->ranges.empty()) mark = base::fail(base::Code::malformed, "the server's mark has no snapshots");
+  if (!mark) {
+    co_await return_to_loop(client);
+    co_return base::fail(mark.error());
+  }
+  SnapshotSet set{map, {}, std::ranges::any_of(mark->ranges, model::may_be_partial, &model::MarkRange::fence)};
+  for (const auto& range : mark->ranges) set.snapshots.push_back({range.keys.begin, range.server, range.snapshot});
+  set.mark = std::make_shared<const model::Mark>(std::move(*mark));
+  co_return set;
 }
 
 ReadAheadOptions snapshot_source(Client& client, const MapPtr& map, const ScanSnapshots& snapshots, size_t memory) {
@@ -142,12 +118,10 @@ HeldSnapshots::Ptr HeldSnapshots::hold(Client& client, SnapshotSet set) {
   return held;
 }
 
-void HeldSnapshots::take(Client& client, const MapPtr& map, const model::Interval& keys, const ReadDeadline& deadline,
-                         Done<Ptr> done) {
-  take_snapshots(client, map, keys, deadline, [&client, done = std::move(done)](base::Result<SnapshotSet> set) {
-    if (!set) return done(base::fail(std::move(set).error()));
-    done(hold(client, std::move(*set)));
-  });
+io::Task<HeldSnapshots::Ptr> HeldSnapshots::take(Client& client, MapPtr map, model::Interval keys,
+                                                 ReadDeadline deadline) {
+  CO_TRY_ASSIGN(auto set, co_await take_snapshots(client, std::move(map), std::move(keys), deadline));
+  co_return hold(client, std::move(set));
 }
 
 HeldSnapshots::HeldSnapshots(Client& client, SnapshotSet set)

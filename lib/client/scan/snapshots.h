@@ -8,6 +8,7 @@
 #include "lib/client/scan/instant_read.h"
 #include "lib/client/scan/logic/instant_cursor.h"
 #include "lib/client/scan/read_ahead.h"
+#include "lib/common/io/task.h"
 #include "lib/common/model/messages/mark_messages.h"
 
 namespace cantle::client {
@@ -20,8 +21,8 @@ struct SnapshotSet {
 };
 
 // `keys` are user keys. It waits for its turn until the deadline.
-void take_snapshots(Client& client, const MapPtr& map, const model::Interval& keys, const ReadDeadline& deadline,
-                    Done<SnapshotSet> done);
+// Do not cancel the task: the servers would keep its snapshots until they expire.
+io::Task<SnapshotSet> take_snapshots(Client& client, MapPtr map, model::Interval keys, ReadDeadline deadline);
 
 // Reads pages from the snapshots. Without `memory`, nothing is read ahead.
 ReadAheadOptions snapshot_source(Client& client, const MapPtr& map, const ScanSnapshots& snapshots, size_t memory);
@@ -40,8 +41,7 @@ class HeldSnapshots : public std::enable_shared_from_this<HeldSnapshots> {
 
   static Ptr hold(Client& client, SnapshotSet set);
   // take_snapshots(), then hold().
-  static void take(Client& client, const MapPtr& map, const model::Interval& keys, const ReadDeadline& deadline,
-                   Done<Ptr> done);
+  static io::Task<Ptr> take(Client& client, MapPtr map, model::Interval keys, ReadDeadline deadline);
   HeldSnapshots(Client& client, SnapshotSet set);
   ~HeldSnapshots();
   HeldSnapshots(const HeldSnapshots&) = delete;

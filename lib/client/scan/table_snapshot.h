@@ -12,14 +12,9 @@
 
 #include "lib/client/bulk.h"
 #include "lib/client/scan/snapshots.h"
+#include "lib/common/io/task.h"
 
 namespace cantle::client {
-
-// Calls `done` from the loop, with not_found for an absent key. `bulk` is as in ReadOptions.
-using GetOne = std::function<void(const std::string& key, bool bulk, Done<model::GetReply> done)>;
-// Reads keys concurrently until their values have `bytes_max` bytes. The result belongs to the first keys, at least
-// one. `keys` is not empty.
-void get_leading(GetOne get, std::vector<std::string> keys, size_t bytes_max, Done<Values> done);
 
 class TableSnapshot;
 using TableSnapshotPtr = std::shared_ptr<TableSnapshot>;
@@ -28,6 +23,7 @@ class TableSnapshot : public std::enable_shared_from_this<TableSnapshot> {
  public:
   static void open(Client& client, const std::string& table, base::Duration timeout,
                    const Done<TableSnapshotPtr>& done);
+  static io::Task<TableSnapshotPtr> take(Client& client, std::string table, base::Duration timeout);  // as a task
   TableSnapshot(Client& client, HeldSnapshots::Ptr held);
 
   // As get_leading(). The timeout applies to each request.
@@ -39,7 +35,7 @@ class TableSnapshot : public std::enable_shared_from_this<TableSnapshot> {
   bool standby() const { return held_->set().standby; }
 
  private:
-  void get_one(const std::string& key, bool keys_only, base::Duration timeout, const Done<model::GetReply>& done);
+  io::Task<model::GetReply> get_one(std::string key, base::Duration timeout);
 
   Client& client_;
   const HeldSnapshots::Ptr held_;

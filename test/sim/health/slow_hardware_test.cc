@@ -67,8 +67,12 @@ class SteadyClient final : client::MapSource {
   }
 
   void take_mark() {
-    marker_.attempt_async(client::mark_request({cluster_.maps.current("t")}),
-                          [this](const base::Result<model::Mark>& mark) { end_round(mark.has_value()); });
+    if (mark_failed_) servers_.refresh([] {});
+    io::spawn(marker_.send(client::mark_request({cluster_.maps.current("t")}), loop_.now()),
+              [this](const base::Result<model::Mark>& mark) {
+                mark_failed_ = !mark;
+                end_round(mark.has_value());
+              });
   }
 
   void write() {
@@ -93,7 +97,7 @@ class SteadyClient final : client::MapSource {
   size_t value_bytes_, rounds_ = 0;
   Work work_;
   std::string key_, value_;
-  bool stopping_ = false, stopped_ = false;
+  bool stopping_ = false, stopped_ = false, mark_failed_ = false;
   io::Loop loop_;
   std::unique_ptr<coord::Session> session_ = cluster_.coord.open(process_);
   client::CoordServers servers_{attached_loop(), *session_, cluster_.maps.layout()};

@@ -1,7 +1,7 @@
 // Forced schedules for the reads that return one instant.
 //
 // The client reads table q1, which is split at "m" and starts with the keys "b" and "z".
-#include "lib/client/scan/scan_head.h"
+#include "lib/client/scan/logic/instant_plan.h"
 #include "test/sim/txn/instant_reader.h"
 #include "test/sim/txn/txn_rules.h"
 

@@ -5,6 +5,7 @@
 #include "lib/client/scan/read_ahead.h"
 #include "lib/client/transport/connections.h"
 #include "lib/client/transport/hedge.h"
+#include "lib/common/io/task_deadline.h"
 #include "test/unit/client/fake_cluster.h"
 
 namespace cantle::client {
@@ -215,9 +216,8 @@ TEST_F(TransportTest, pages_that_were_read_ahead_obey_a_lowered_limit) {
 TEST_F(TransportTest, a_full_page_spans_partitions_up_to_its_limit) {
   auto request = alphabet();
   const auto read = [&] {
-    return await<model::ScanReply>(loop, 20s, [&](auto done) {
-      scan_full_page(client, {.memory = kGatewayReadAhead}, request, client.default_timeout(), done);
-    });
+    return io::sync_wait(loop, 20s,
+                         scan_full_page(client, {.memory = kGatewayReadAhead}, request, client.default_timeout()));
   };
   request.limit = 10;
   const auto first = read().value();

@@ -21,6 +21,8 @@ constexpr size_t kSmallLimitBytes = size_t{4} << 20;
 // Beyond one for each partition. On a hash table, a reply can be empty although the server read many records for it.
 constexpr size_t kSmallReadExtraReplies = 8;
 constexpr unsigned kSmallReadAttempts = 3;
+// The first page of a scan of unknown length, whose caller may stop after the first record.
+constexpr uint32_t kScanHeadRecords = 128, kScanHeadBytes = uint32_t{128} << 10;
 
 class InstantPlan {
  public:
