@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <functional>
 #include <utility>
 
 #include "lib/client/refusals.h"
@@ -58,7 +59,8 @@ void Lock::perform() {
   held_until_->store(machine_.held_until());
   if (!machine_.active()) timer_.reset();
   if (effects.wake_at) timer_->start(std::max(*effects.wake_at - client_.loop().now(), base::Duration::zero()));
-  for (const auto& request : effects.requests) send(request);
+  for (const auto& request : effects.requests)
+    io::spawn(send(request), std::bind_front(&Lock::deliver, self, request.number));
   if (!effects.watch) watch_.reset();
   if (effects.watch && !watch_) open_watch();
   // These come last, because they may call release().
@@ -67,37 +69,36 @@ void Lock::perform() {
   if (effects.released && released_) std::exchange(released_, nullptr)(*effects.released);
 }
 
-void Lock::send(const proto::lock::Request& request) {
-  if (request.target == proto::lock::Target::lock) return send_to(key_, request);
-  const auto with_map = [this, self = shared_from_this(), request](const base::Result<MapPtr>& map) {
-    if (!map) return deliver(request.number, base::fail(map.error()));
-    dimensions_ = model::dimensions((*map)->keyspace);
-    const ReservedAccess access(client_);
-    send_to(proto::lock::queue_key(dimensions_, key_), request);
-  };
-  const auto map = client_.map_in_hand(table_);
-  map ? with_map(map) : client_.with_map(table_, {}, with_map);
-}
-
-void Lock::send_to(std::string key, const proto::lock::Request& request) {
+io::Task<std::optional<proto::lock::Record>> Lock::send(proto::lock::Request request) {
   using proto::lock::Record;
-  if (!request.expect && !request.value)
-    return client_.get(table_, std::move(key), {.level = model::Level::linearizable, .timeout = request.timeout},
-                       [self = shared_from_this(), number = request.number](base::Result<model::GetReply> found) {
-                         if (found) return self->deliver(number, Record{std::move(found->value), found->version});
-                         if (found.error().code == Code::not_found) return self->deliver(number, std::nullopt);
-                         self->deliver(number, base::fail(found.error()));
-                       });
+  const bool to_queue = request.target == proto::lock::Target::queue;
+  if (to_queue) {
+    base::Result<MapPtr> map = client_.map_in_hand(table_);
+    if (!*map)
+      map = co_await io::await_result<MapPtr>([this](const auto& done) { client_.with_map(table_, {}, done); });
+    if (!map) co_return base::fail(map.error());
+    dimensions_ = model::dimensions((*map)->keyspace);
+  }
+  const auto key = to_queue ? proto::lock::queue_key(dimensions_, key_) : key_;
+  if (!request.expect && !request.value) {
+    const ReadOptions read{.level = model::Level::linearizable, .timeout = request.timeout};
+    auto found =
+        co_await io::await_result<model::GetReply>([&](const auto& done) { client_.get(table_, key, read, done); });
+    if (found) co_return Record{std::move(found->value), found->version};
+    if (found.error().code == Code::not_found) co_return std::nullopt;
+    co_return base::fail(found.error());
+  }
   UpdateOptions options{.timeout = request.timeout};
   if (request.value) options.ttl_ms = static_cast<uint64_t>(base::to_ms(request.ttl));
-  const auto written = [self = shared_from_this(), number = request.number,
-                        value = request.expect ? request.value
-                                               : std::nullopt](const base::Result<model::WriteReply>& reply) {
-    if (!reply) return self->deliver(number, base::fail(reply.error()));
-    self->deliver(number, value ? std::optional(Record{*value, reply->version}) : std::nullopt);
+  const auto write = [&](const auto& done) {
+    std::optional<ReservedAccess> access;
+    if (to_queue) access.emplace(client_);
+    if (!request.expect) return client_.append(table_, key, *request.value, options, done);
+    client_.cas(table_, key, *request.expect, request.value, options, done);
   };
-  if (!request.expect) return client_.append(table_, std::move(key), *request.value, options, written);
-  client_.cas(table_, std::move(key), *request.expect, request.value, options, written);
+  CO_TRY_ASSIGN(const auto written, co_await io::await_result<model::WriteReply>(write));
+  if (request.expect && request.value) co_return Record{*request.value, written.version};
+  co_return std::nullopt;
 }
 
 void Lock::deliver(uint64_t number, proto::lock::Reply reply) {

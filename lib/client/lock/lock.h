@@ -1,5 +1,5 @@
-// Lock: mutual exclusion through a record with a TTL in a quorum table (cantle-ttl(7)). It performs the effects of
-// logic/locker.h, which describes the protocol.
+// Lock: mutual exclusion through a record with a TTL in a quorum table (cantle-guide(7), TTLS AND LOCKS). It performs
+// the effects of logic/locker.h, which describes the protocol.
 //
 //   auto lock = std::make_shared<Lock>(client, "locks", "report", LockOptions{});
 //   lock->acquire([](base::Result<model::Version> token) { ... }, [](const base::Error& why) { stop_work(); });
@@ -10,11 +10,13 @@
 
 #include <atomic>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "lib/client/client.h"
 #include "lib/client/lock/logic/locker.h"
 #include "lib/client/watch/watch.h"
+#include "lib/common/io/task.h"
 #include "lib/common/io/timer.h"
 
 namespace cantle::client {
@@ -41,8 +43,7 @@ class Lock : public std::enable_shared_from_this<Lock> {
 
  private:
   void perform();
-  void send(const proto::lock::Request& request);
-  void send_to(std::string key, const proto::lock::Request& request);
+  io::Task<std::optional<proto::lock::Record>> send(proto::lock::Request request);
   void deliver(uint64_t number, proto::lock::Reply reply);
   void open_watch();
   void read_watch();

@@ -1,4 +1,4 @@
-// The stored form of a lock (cantle-ttl(7)). Clients of different releases share these records, so it must not change.
+// The stored form of a lock. Clients of different releases share these records, so it must not change.
 //
 //   KEY                  "OWNER ID"                  held
 //                        "OWNER ID TOKEN"            held by the leader of an election
