@@ -8,7 +8,6 @@
 #include "lib/client/refusals.h"
 #include "lib/client/transport/connections.h"
 #include "lib/client/txn/logic/contention.h"
-#include "lib/client/with_table_uuid.h"
 #include "lib/common/io/loop.h"
 #include "lib/common/model/client_version.h"
 #include "lib/common/model/messages/methods.h"
@@ -156,6 +155,18 @@ constexpr size_t kGetFieldBytes = 112;  // an estimate, without the table and th
 
 bool reads_any_replica(model::Level level) { return level == model::Level::any || level == model::Level::one; }
 
+// Encodes a request with the field table_uuid, so that a server refuses it for another table of the same name.
+template <class Request>
+struct ReadWithTableUuid {
+  const Request& request;
+  model::TableUuid table_uuid;
+  template <class Visitor>
+  void each_field(Visitor&& visitor) const {
+    request.each_field(visitor);
+    visitor("table_uuid", table_uuid);
+  }
+};
+
 class GetFlow final : public Flow {
  public:
   GetFlow(Client& client, const std::string& table, std::string key, const ReadOptions& options,
@@ -189,7 +200,7 @@ class GetFlow final : public Flow {
     if (request_.level == model::Level::session) request_.session = session_token();
     std::string params;
     params.reserve(kGetFieldBytes + table_.size() + request_.key.size());
-    wire::encode_to(params, WithTableUuid<model::GetRequest>{request_, table_uuid_});
+    wire::encode_to(params, ReadWithTableUuid<model::GetRequest>{request_, table_uuid_});
     return params;
   }
   base::Status succeeded(std::string_view result) override {
@@ -262,7 +273,7 @@ class ScanFlow final : public Flow {
     request_.level = level();
     if (request_.level == model::Level::session) request_.session = session_token();
     if (request_.reservation) update_age(request_.reservation, client_.loop().wall_ms());
-    return wire::encode(WithTableUuid<model::ScanRequest>{request_, table_uuid_});
+    return wire::encode(ReadWithTableUuid<model::ScanRequest>{request_, table_uuid_});
   }
   base::Status succeeded(std::string_view result) override {
     TRY_ASSIGN(auto reply, wire::decode<model::ScanReply>(result));

@@ -120,7 +120,7 @@ class BatchFlow final : public PushFlow {
                               .sequence = Sequence{*numbered.client, *numbered.series, *numbered.age_ms},
                               .dimensions = dimensions_};
     client_.cas(table_, ops_.front().key, impossible, std::nullopt, probe,
-                [this, self = shared_from_this()](base::Result<model::WriteReply> reply) {
+                keep_alive([this](base::Result<model::WriteReply> reply) {
                   if (reply) {
                     saw_lsn(reply->lsn.value);
                     reply->expires_ms.reset();
@@ -131,7 +131,7 @@ class BatchFlow final : public PushFlow {
                   end_number();
                   attempts_ = Attempts({.deadline = time_left(), .repeat_unknown = false}, client_.loop().now());
                   wait_for_map(table_);
-                });
+                }));
   }
   base::Duration time_left() const {
     return std::max<base::Duration>(attempts_.deadline() - client_.loop().now(), std::chrono::milliseconds(1));
@@ -152,10 +152,10 @@ class BatchFlow final : public PushFlow {
     auto join = std::make_shared<Join>();
     join->versions.resize(ops_.size());
     join->left = parts.size();
-    join->done = [this, self = shared_from_this(), done = hand_over()](base::Result<model::WriteReply> result) {
+    join->done = keep_alive([this, done = hand_over()](base::Result<model::WriteReply> result) {
       leave_queue();
       done(std::move(result));
-    };
+    });
     const RetryScope scope(retry_check_);
     for (auto& [partition, some] : parts) {
       auto part = std::make_shared<BatchFlow>(

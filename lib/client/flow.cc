@@ -66,18 +66,14 @@ void Flow::begin() {
 void Flow::find_map() {
   // with_map() would do the same with one more allocation.
   if (auto cached = client_.map_in_hand(table_); cached && cached->txnseq >= at_least_)
-    return client_.loop_.defer(client_.lifetime_.guard([self = shared_from_this(), cached] { self->attempt(cached); }));
-  client_.with_map(table_, at_least_, [self = shared_from_this()](base::Result<MapPtr> map) {
-    if (map) return self->attempt(*map);
-    self->map_failed(map.error());
-  });
+    return client_.loop_.defer(client_.lifetime_.guard(keep_alive([this, cached] { attempt(cached); })));
+  client_.with_map(table_, at_least_,
+                   keep_alive([this](base::Result<MapPtr> map) { map ? attempt(*map) : map_failed(map.error()); }));
 }
 
 void Flow::wait_for_map(const std::string& table) {
-  client_.with_map(table, {}, [self = shared_from_this()](base::Result<MapPtr> map) {
-    if (map) return self->find_map();
-    self->map_failed(map.error());
-  });
+  client_.with_map(table, {},
+                   keep_alive([this](base::Result<MapPtr> map) { map ? find_map() : map_failed(map.error()); }));
 }
 
 void Flow::map_failed(base::Error error) {
@@ -104,9 +100,9 @@ void Flow::attempt(const MapPtr& map) {
 void Flow::wait_for_watches(const model::Partition& partition) {
   client_.connections().watches().starts().pass(
       last_watch_, written_ranges(partition), attempts_.deadline(),
-      [self = shared_from_this(), &partition](const base::Status& started) {
-        started ? self->take_turn(partition) : self->give_up(started.error());  // map_ keeps the partition alive
-      });
+      keep_alive([this, &partition](const base::Status& started) {
+        started ? take_turn(partition) : give_up(started.error());  // map_ keeps the partition alive
+      }));
 }
 
 void Flow::take_turn(const model::Partition& partition) {
@@ -114,14 +110,12 @@ void Flow::take_turn(const model::Partition& partition) {
 }
 
 void Flow::wait_for_turn(const model::Partition& partition) {
-  client_.connections().throttle().wait(
-      lane_, attempts_.deadline(), [self = shared_from_this(), &partition](bool in_time) {
-        if (in_time) return self->route(partition);  // map_ keeps it alive
-        if (self->last_error_) return self->give_up(*self->last_error_);
-        self->give_up(
-            {Code::overloaded, "the request to table " + self->table_ +
+  client_.connections().throttle().wait(lane_, attempts_.deadline(), keep_alive([this, &partition](bool in_time) {
+    if (in_time) return route(partition);  // map_ keeps it alive
+    if (last_error_) return give_up(*last_error_);
+    give_up({Code::overloaded, "the request to table " + table_ +
                                    " waited too long for earlier ones and was not sent; lower the concurrency"});
-      });
+  }));
 }
 
 bool Flow::may_retry() const {
@@ -177,7 +171,7 @@ std::optional<std::vector<model::ServerId>> Flow::rank_servers(const model::Part
     connections.measure(good);
     if (connections.distances().awaited(good) && !std::exchange(awaited_distances_, true)) {
       const auto limit = std::clamp((attempts_.deadline() - now) / 2, base::Duration::zero(), kDistanceWaitMax);
-      connections.await_distances({good.begin(), good.end()}, limit, [self = shared_from_this()] { self->find_map(); });
+      connections.await_distances({good.begin(), good.end()}, limit, keep_alive([this] { find_map(); }));
       return std::nullopt;
     }
     connections.distances().sort(good);
@@ -213,27 +207,27 @@ void Flow::send(const model::ServerId& server, const MapPtr& map, size_t others)
   client_.connections().throttle().sent(lane_);
   client_.connections().call(
       server, {std::string(method()), std::move(params), options, bulk ? Channel::bulk : Channel::small, key_hashes()},
-      [self = shared_from_this(), server, others, bytes, sent, limit](base::Result<std::string_view> result) {
-        const Cancellation::Scope scope(self->cancellation_);
+      keep_alive([this, server = server, others, bytes, sent, limit](base::Result<std::string_view> result) {
+        const Cancellation::Scope scope(cancellation_);
         const bool refused =
             !result && result.error().code == Code::overloaded && !model::is_rate_limited(result.error());
-        self->client_.connections().throttle().answered(self->lane_, refused && self->has_send_window());
-        const auto took = self->client_.loop_.now() - sent;
-        if (took >= kSlowReply) self->client_.connections().review_servers();
+        client_.connections().throttle().answered(lane_, refused && has_send_window());
+        const auto took = client_.loop_.now() - sent;
+        if (took >= kSlowReply) client_.connections().review_servers();
         if (!result) {
-          if (result.error().code == Code::outcome_unknown && !self->has_effect()) result.error().code = Code::unavailable;
+          if (result.error().code == Code::outcome_unknown && !has_effect()) result.error().code = Code::unavailable;
           if (took >= limit)
-            self->attempt_timed_out(bytes);
-          else if (self->is_transaction() && took >= limit * 3 / 4)  // a coordinator gives up before the limit
-            self->extend_attempts(2 * limit);
-          return self->attempt_failed(server, result.error(), others);
+            attempt_timed_out(bytes);
+          else if (is_transaction() && took >= limit * 3 / 4)  // a coordinator gives up before the limit
+            extend_attempts(2 * limit);
+          return attempt_failed(server, result.error(), others);
         }
-        self->client_.health_.answered(server);
-        self->last_error_.reset();
-        self->begun_ = sent + took;
-        if (self->of_leader_ && self->snapshot_server_.name.empty()) self->set_leader(server);
-        if (const auto read = self->succeeded(*result); !read) self->give_up(read.error());
-      });
+        client_.health_.answered(server);
+        last_error_.reset();
+        begun_ = sent + took;
+        if (of_leader_ && snapshot_server_.name.empty()) set_leader(server);
+        if (const auto read = succeeded(*result); !read) give_up(read.error());
+      }));
 }
 
 // With a fixed limit, a transfer that needs longer would never succeed, and each attempt would queue behind the last.
@@ -280,7 +274,7 @@ void Flow::attempt_failed(const model::ServerId& server, const base::Error& erro
   if (!next.elsewhere) tried_.erase(server);
   if (next.delay.count() == 0) return find_map();
   tried_.clear();
-  client_.after(next.delay, [self = shared_from_this()] { self->find_map(); });
+  client_.after(next.delay, keep_alive([this] { find_map(); }));
 }
 
 // This attempt's partition, or its successors if the client has a newer map by now.

@@ -10,6 +10,7 @@
 #include <memory>
 #include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "lib/client/cancellation.h"
@@ -61,6 +62,14 @@ class Flow : public std::enable_shared_from_this<Flow> {
   virtual void attempt_ended_unknown() {}
   // A reply suggests that a cached map is outdated.
   virtual void refresh_maps() { client_.refresh_in_background(table_); }
+
+  // Returns a callback that keeps this flow alive, so `callback` may capture `this`.
+  template <class F>
+  auto keep_alive(F callback) {
+    return [self = shared_from_this(), callback = std::move(callback)]<class... Args>(Args&&... args) {
+      callback(std::forward<Args>(args)...);
+    };
+  }
 
   // The request reads a snapshot that only this server has.
   void read_snapshot_at(const model::ServerId& server);

@@ -28,7 +28,7 @@ bool PushFlow::may_send(const model::Metadata& map) {
   const bool first = order.queue().first(place_);
   if (first && now >= version_.not_before()) return true;
 
-  const auto resume = [this, self = shared_from_this()] { find_map(); };
+  const auto resume = keep_alive([this] { find_map(); });
   if (first && version_.not_before() < attempts_.deadline())
     client_.after(version_.not_before() - now, resume);
   else if (first)
