@@ -1,4 +1,4 @@
-// Transactions as JSON, for partc txn and POST /v1/txn. cantle-txn(7) describes the format.
+// Transactions as JSON, for partc txn and POST /v1/txn. cantle-guide(7), TRANSACTIONS, has the format.
 #pragma once
 
 #include <string>

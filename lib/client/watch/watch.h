@@ -1,4 +1,4 @@
-// Watch: streams the changes of a table across failover and repartitioning (cantle-watch(7)).
+// Watch: streams the changes of a table across failover and repartitioning (cantle-guide(7), WATCHES).
 //
 // Use
 //   Watch watch(client, "orders", {.prefix = "eu/"}, [&] {

@@ -19,7 +19,7 @@ namespace cantle::client {
 
 class WriteVersion {
  public:
-  // Of the request; see cantle-protocol(7).
+  // Of the request; see lib/design/interface.md.
   struct Fields {
     std::optional<model::Version> version{}, after{};
     std::optional<uint64_t> before_ms{};
