@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <functional>
+#include <optional>
 
 #include "lib/client/transport/connections.h"
 #include "lib/common/base/backoff.h"
@@ -67,7 +68,15 @@ base::Result<model::ServerId> any_server(Client& client) {
 base::Result<model::Mark> Marker::attempt(model::MarkRequest request) {
   const auto begun = client_.loop().refresh_now();
   if (failures_ > 0) (void)io::sync_wait(client_.loop(), kMapTimeout, refresh_for_mark(client_.servers()));
-  return io::sync_wait(client_.loop(), 2 * model::mark_time_limit(lapse_ms_), send(std::move(request), begun));
+  const bool time_only = request.tables.empty();
+  const base::Duration limit = 2 * model::mark_time_limit(lapse_ms_);
+  std::optional<base::Result<model::Mark>> mark;
+  io::Tasks running;
+  running.run(send(std::move(request), begun), [&mark](base::Result<model::Mark> result) { mark = std::move(result); });
+  (void)client_.loop().run_for(limit, [&mark] { return mark.has_value(); });
+  if (mark) return std::move(*mark);
+  // send() has not counted this failure, because it is still waiting.
+  return conclude(io::no_answer_within(limit), begun, time_only);
 }
 
 io::Task<model::Mark> Marker::send(model::MarkRequest request, base::Instant begun) {
