@@ -41,7 +41,11 @@ io::Task<> verify_table(Table table, gateway::Session& session) {
     co_await io::sleep(client, kMapRetryDelay);
     map = co_await map_of(table, {});
   }
-  if (map) co_return table.check_cached_map();
+  if (map) {
+    const auto suitable = check_redis_table(**map);
+    if (!suitable) client.refresh_in_background(table.name());
+    co_return suitable;
+  }
   if (map.error().detail == rpc::kUnauthenticated) session.rejected = true;
   if (map.error().code == Code::no_such_table) co_return needs_new_table(table.name(), "does not exist");
   co_return base::fail(map.error());
