@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "cmd/partc/tool.h"
+#include "lib/control/partc/tool.h"
 
 namespace cantle::partc {
 

@@ -4,7 +4,7 @@
 #include <memory>
 #include <string>
 
-#include "cmd/partc/tool.h"
+#include "lib/control/partc/tool.h"
 #include "lib/common/model/messages/client_messages.h"
 #include "lib/common/model/key_mapping.h"
 

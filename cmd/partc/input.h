@@ -7,7 +7,7 @@
 #include <string_view>
 #include <vector>
 
-#include "cmd/partc/tool.h"
+#include "lib/control/partc/tool.h"
 
 namespace cantle::partc {
 

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "cmd/partc/tool.h"
+#include "lib/control/partc/tool.h"
 #include "lib/client/await.h"
 #include "lib/client/scanned_table.h"
 #include "lib/common/daemon/descriptor.h"

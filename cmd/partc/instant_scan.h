@@ -5,7 +5,7 @@
 #include <functional>
 #include <string>
 
-#include "cmd/partc/bulk/pages.h"
+#include "lib/control/partc/pages.h"
 #include "lib/client/scan/instant_scan.h"
 
 namespace cantle::partc {

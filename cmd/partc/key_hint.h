@@ -1,7 +1,7 @@
 // Suggests --escaped when a key argument looks percent-encoded and matches no record.
 #pragma once
 
-#include "cmd/partc/tool.h"
+#include "lib/control/partc/tool.h"
 #include "lib/common/daemon/cli/escaped_keys.h"
 
 namespace cantle::partc {

@@ -1,8 +1,8 @@
 // partc: the client. Flags here, a verb a function (verbs.h), what they stand on in tool.h.
-#include "cmd/partc/backup/commands.h"
-#include "cmd/partc/backup/manifest.h"
+#include "cmd/partc-backup/backup/commands.h"
+#include "cmd/partc-backup/backup/manifest.h"
 #include "cmd/partc/lock/run_locked.h"
-#include "cmd/partc/mirror/commands.h"
+#include "cmd/partc-backup/mirror/commands.h"
 #include "cmd/partc/reload.h"
 #include "cmd/partc/repair.h"
 #include "cmd/partc/top/top.h"

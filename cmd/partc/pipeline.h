@@ -5,7 +5,7 @@
 #include <memory>
 #include <vector>
 
-#include "cmd/partc/tool.h"
+#include "lib/control/partc/tool.h"
 #include "lib/common/io/loop.h"
 
 namespace cantle::partc {

@@ -1,7 +1,7 @@
 // Points on the command line and in the output, for spatial tables.
 #pragma once
 
-#include "cmd/partc/tool.h"
+#include "lib/control/partc/tool.h"
 #include "lib/common/model/space/point.h"
 
 namespace cantle::partc {

@@ -4,7 +4,7 @@
 #include <csignal>
 #include <memory>
 
-#include "cmd/partc/tool.h"
+#include "lib/control/partc/tool.h"
 #include "lib/common/base/log.h"
 #include "lib/common/daemon/access/token_reload.h"
 #include "lib/common/io/signal.h"

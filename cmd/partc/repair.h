@@ -3,7 +3,7 @@
 
 #include <functional>
 
-#include "cmd/partc/tool.h"
+#include "lib/control/partc/tool.h"
 #include "lib/common/model/messages/repair_messages.h"
 
 namespace cantle::partc {

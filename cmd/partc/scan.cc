@@ -4,7 +4,7 @@
 #include <cstdio>
 
 #include "cmd/partc/bulk/dump_reader.h"
-#include "cmd/partc/bulk/pages.h"
+#include "lib/control/partc/pages.h"
 #include "cmd/partc/direct.h"
 #include "cmd/partc/formats/csv_dump.h"
 #include "cmd/partc/formats/format.h"

@@ -3,7 +3,7 @@
 
 #include <optional>
 
-#include "cmd/partc/tool.h"
+#include "lib/control/partc/tool.h"
 #include "lib/common/daemon/output_stream.h"
 
 namespace cantle::partc {

@@ -3,7 +3,7 @@
 
 #include <string>
 
-#include "cmd/partc/tool.h"
+#include "lib/control/partc/tool.h"
 
 namespace cantle::partc {
 

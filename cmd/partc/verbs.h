@@ -7,7 +7,7 @@
 
 #include "cmd/partc/arguments.h"
 #include "cmd/partc/input.h"
-#include "cmd/partc/tool.h"
+#include "lib/control/partc/tool.h"
 
 namespace cantle::partc {
 

@@ -3,7 +3,7 @@
 
 #include <cstdio>
 
-#include "cmd/partc/bulk/pages.h"
+#include "lib/control/partc/pages.h"
 #include "cmd/partc/instant_scan.h"
 #include "cmd/partc/points.h"
 #include "cmd/partc/redis/verify_keys.h"

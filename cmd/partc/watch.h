@@ -1,7 +1,7 @@
 // partc watch: prints the changes of a table as they are committed.
 #pragma once
 
-#include "cmd/partc/tool.h"
+#include "lib/control/partc/tool.h"
 
 namespace cantle::partc {
 

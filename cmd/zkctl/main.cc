@@ -2,14 +2,14 @@
 #include <unistd.h>
 
 #include "cmd/zkctl/cli/verb_list.h"
-#include "cmd/zkctl/deploy/command.h"
+#include "cmd/zkctl-site/deploy/command.h"
 #include "cmd/zkctl/jobs.h"
 #include "cmd/zkctl/membership.h"
 #include "cmd/zkctl/rebuild/commands.h"
 #include "cmd/zkctl/recover/command.h"
 #include "cmd/zkctl/security/commands.h"
-#include "cmd/zkctl/setup/commands.h"
-#include "cmd/zkctl/setup/site.h"
+#include "cmd/zkctl-site/setup/commands.h"
+#include "cmd/zkctl-site/setup/site.h"
 #include "cmd/zkctl/space/command.h"
 #include "cmd/zkctl/stale.h"
 #include "cmd/zkctl/storage.h"

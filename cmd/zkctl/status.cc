@@ -3,7 +3,7 @@
 
 #include <algorithm>
 
-#include "cmd/zkctl/deploy/logic/site_record.h"
+#include "lib/control/model/site_record.h"
 #include "cmd/zkctl/fences.h"
 #include "cmd/zkctl/hosts/failover_links.h"
 #include "cmd/zkctl/hosts/few_replicas.h"

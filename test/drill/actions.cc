@@ -18,7 +18,7 @@
 #include <filesystem>
 #include <fstream>
 
-#include "cmd/partc/backup/time_text.h"
+#include "cmd/partc-backup/backup/time_text.h"
 #include "lib/common/model/map/buckets.h"
 #include "lib/common/model/timeline.h"
 #include "lib/redis/head.h"

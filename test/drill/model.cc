@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "cmd/partc/backup/time_text.h"
+#include "cmd/partc-backup/backup/time_text.h"
 
 namespace cantle::drill {
 

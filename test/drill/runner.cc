@@ -14,7 +14,7 @@
 #include <sstream>
 #include <utility>
 
-#include "cmd/partc/backup/time_text.h"
+#include "cmd/partc-backup/backup/time_text.h"
 #include "lib/common/base/check.h"
 #include "test/drill/actions.h"
 

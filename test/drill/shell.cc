@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-#include "cmd/partc/backup/time_text.h"
+#include "cmd/partc-backup/backup/time_text.h"
 #include "lib/client/json/json.h"
 #include "test/drill/runner.h"
 

@@ -2,8 +2,8 @@
 
 #include <absl/strings/str_split.h>
 
-#include "cmd/partc/backup/restore_source.h"
-#include "cmd/partc/backup/time_text.h"
+#include "cmd/partc-backup/backup/restore_source.h"
+#include "cmd/partc-backup/backup/time_text.h"
 #include "lib/client/await.h"
 #include "lib/client/bulk.h"
 #include "lib/client/txn/reads.h"

@@ -3,7 +3,7 @@
 // range, and commit only if it is unchanged. One more client appends to a Redis list.
 #pragma once
 
-#include "cmd/partc/tool.h"
+#include "lib/control/partc/tool.h"
 #include "test/drill/model.h"
 #include "test/drill/redis_list.h"
 

@@ -34,7 +34,7 @@ boot() {
   rm -f started log
   printf '%s\n' "$@" '192.0.2.2 db2' >run/system/hosts
   spawn log env -C data PATH="$PWD/bin:$PATH" RUNTIME_DIRECTORY="$PWD/run" unshare -rnm sh -e ../host \
-    "$BATS_TEST_DIRNAME/../../cmd/zkctl/setup/zoo.sh"
+    "$BATS_TEST_DIRNAME/../../cmd/zkctl-site/setup/zoo.sh"
 }
 add_address() { nsenter -t "$SPAWN_PID" -U -n --preserve-credentials ip address add "$1" dev lo; }
 waits() { wait_for 60 grep "waiting for $1" log; }

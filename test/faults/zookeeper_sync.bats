@@ -9,7 +9,7 @@ start_members() {
   local id
   for id; do
     spawn "zk$id/log" env -C "zk$id" RUNTIME_DIRECTORY= JAVA_TOOL_OPTIONS='-Xmx128m -XX:TieredStopAtLevel=1' \
-      bash "$BATS_TEST_DIRNAME/../../cmd/zkctl/setup/zoo.sh" start "$PWD/zk$id/config" "$id" 127.0.0.1
+      bash "$BATS_TEST_DIRNAME/../../cmd/zkctl-site/setup/zoo.sh" start "$PWD/zk$id/config" "$id" 127.0.0.1
     echo "$SPAWN_PID" >"zk$id/pid"
     disown "$SPAWN_PID"
   done

@@ -2,12 +2,12 @@
 // reaches the parsers.
 #include <cstdint>
 
-#include "cmd/partc/backup/chain.h"
-#include "cmd/partc/backup/segment.h"
-#include "cmd/partc/backup/time_text.h"
-#include "cmd/partc/mirror/state.h"
-#include "cmd/partc/storage/location.h"
-#include "cmd/partc/storage/rclone_log.h"
+#include "lib/control/changes/chain.h"
+#include "cmd/partc-backup/backup/segment.h"
+#include "cmd/partc-backup/backup/time_text.h"
+#include "cmd/partc-backup/mirror/state.h"
+#include "cmd/partc-backup/storage/location.h"
+#include "cmd/partc-backup/storage/rclone_log.h"
 #include "lib/common/base/bytes.h"
 #include "lib/common/base/check.h"
 

@@ -7,11 +7,11 @@
 #include <optional>
 #include <utility>
 
-#include "cmd/partc/backup/feed.h"
-#include "cmd/partc/backup/logic/positions.h"
-#include "cmd/partc/backup/page_spool.h"
+#include "lib/control/changes/feed.h"
+#include "lib/control/changes/logic/positions.h"
+#include "lib/control/changes/page_spool.h"
 #include "cmd/partc/bulk/logic/dump_plan.h"
-#include "cmd/partc/tool.h"
+#include "lib/control/partc/tool.h"
 #include "lib/client/scanned_table.h"
 #include "lib/common/model/expiry.h"
 #include "lib/common/model/scan_filter.h"

@@ -15,7 +15,7 @@
 #include <memory>
 #include <string>
 
-#include "cmd/partc/bulk/pages.h"
+#include "lib/control/partc/pages.h"
 #include "lib/common/model/messages/mark_messages.h"
 
 namespace cantle::partc {

@@ -1,7 +1,7 @@
 // partc lock: runs a command while holding a lock.
 #pragma once
 
-#include "cmd/partc/tool.h"
+#include "lib/control/partc/tool.h"
 
 namespace cantle::partc {
 

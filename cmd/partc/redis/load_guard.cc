@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "cmd/partc/redis/tree_walk.h"
-#include "cmd/partc/tool.h"
+#include "lib/control/partc/tool.h"
 #include "lib/common/base/bytes.h"
 #include "lib/common/daemon/memory_check.h"
 #include "lib/redis/field_ttls.h"

@@ -3,7 +3,7 @@
 
 #include <map>
 
-#include "cmd/partc/bulk/pages.h"
+#include "lib/control/partc/pages.h"
 #include "lib/control/copy/redis_table.h"
 #include "lib/redis/page_records.h"
 

@@ -4,7 +4,7 @@
 
 #include "cmd/partc/instant_scan.h"
 #include "cmd/partc/record_counter.h"
-#include "cmd/partc/tool.h"
+#include "lib/control/partc/tool.h"
 
 namespace cantle::partc {
 namespace {

@@ -1,7 +1,7 @@
 // Checks the Redis keys of a live table.
 #pragma once
 
-#include "cmd/partc/redis/key_audit.h"
+#include "lib/control/partc/key_audit.h"
 #include "lib/control/copy/redis_table.h"
 
 namespace cantle::partc {

@@ -1,7 +1,7 @@
 // partc top: lists the busiest partitions.
 #pragma once
 
-#include "cmd/partc/tool.h"
+#include "lib/control/partc/tool.h"
 
 namespace cantle::partc {
 

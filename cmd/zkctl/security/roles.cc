@@ -4,7 +4,7 @@
 #include <filesystem>
 
 #include "cmd/zkctl/security/commands.h"
-#include "cmd/zkctl/setup/principals.h"
+#include "cmd/zkctl-site/setup/principals.h"
 #include "lib/common/daemon/access/access_control.h"
 #include "lib/common/daemon/access/roles_file.h"
 #include "lib/common/daemon/config_syntax.h"

@@ -12,7 +12,7 @@
 
 #include <deque>
 
-#include "cmd/partc/tool.h"
+#include "lib/control/partc/tool.h"
 #include "cmd/routegen/logic/watch.h"
 #include "lib/common/wire/map_sharing.h"
 #include "lib/control/cluster/rebalancer.h"

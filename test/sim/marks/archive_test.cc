@@ -2,12 +2,12 @@
 //
 // Afterwards every instant that they stored is read as partc restore --at reads it. Its accounts must add up to 0, and
 // it must have every transfer that was acknowledged before the command that stored it started.
-#include "cmd/partc/archive/archive.h"
+#include "cmd/partc-backup/archive/archive.h"
 
 #include <gtest/gtest.h>
 
-#include "cmd/partc/backup/restore_source.h"
-#include "cmd/partc/backup/time_text.h"
+#include "cmd/partc-backup/backup/restore_source.h"
+#include "cmd/partc-backup/backup/time_text.h"
 #include "lib/common/model/key_mapping.h"
 #include "test/sim/marks/tool_world.h"
 

@@ -7,7 +7,7 @@
 
 #include <deque>
 
-#include "cmd/partc/backup/logic/positions.h"
+#include "lib/control/changes/logic/positions.h"
 #include "lib/client/watch/logic/watcher.h"
 #include "lib/common/model/fence.h"
 #include "lib/common/model/key_mapping.h"

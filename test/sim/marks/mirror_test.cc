@@ -5,7 +5,7 @@
 // also have every acknowledged transfer. If the standby answers a read, its accounts must add up to 0 too.
 #include <gtest/gtest.h>
 
-#include "cmd/partc/mirror/steps.h"
+#include "cmd/partc-backup/mirror/steps.h"
 #include "test/sim/marks/tool_world.h"
 
 namespace cantle::sim {

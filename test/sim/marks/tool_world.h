@@ -10,7 +10,7 @@
 #include <exception>
 #include <filesystem>
 
-#include "cmd/partc/tool.h"
+#include "lib/control/partc/tool.h"
 #include "lib/common/base/check.h"
 #include "test/sim/io/context.h"
 #include "test/sim/marks/bank_cluster.h"

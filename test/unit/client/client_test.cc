@@ -3,7 +3,7 @@
 #include <thread>
 
 #include "cmd/partc/bulk/load.h"
-#include "cmd/partc/bulk/pages.h"
+#include "lib/control/partc/pages.h"
 #include "test/unit/client/fake_cluster.h"
 
 namespace cantle::client {

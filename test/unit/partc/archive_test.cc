@@ -1,16 +1,16 @@
 // Pruning and auditing of archives that are built without a cluster.
-#include "cmd/partc/archive/archive.h"
+#include "cmd/partc-backup/archive/archive.h"
 
 #include <gtest/gtest.h>
 
 #include <filesystem>
 #include <random>
 
-#include "cmd/partc/archive/audit.h"
-#include "cmd/partc/archive/pin.h"
-#include "cmd/partc/archive/prune.h"
-#include "cmd/partc/archive/table_state.h"
-#include "cmd/partc/storage/storage.h"
+#include "cmd/partc-backup/archive/audit.h"
+#include "cmd/partc-backup/archive/pin.h"
+#include "cmd/partc-backup/archive/prune.h"
+#include "cmd/partc-backup/archive/table_state.h"
+#include "cmd/partc-backup/storage/storage.h"
 #include "lib/common/base/check.h"
 #include "lib/common/base/random.h"
 

@@ -3,7 +3,7 @@
 #include <deque>
 #include <random>
 
-#include "cmd/partc/backup/chain.h"
+#include "lib/control/changes/chain.h"
 
 namespace cantle::backup {
 namespace {

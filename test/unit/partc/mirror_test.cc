@@ -1,7 +1,7 @@
 #include <gtest/gtest.h>
 
-#include "cmd/partc/mirror/coverage.h"
-#include "cmd/partc/mirror/logic/table_rule.h"
+#include "cmd/partc-backup/mirror/coverage.h"
+#include "cmd/partc-backup/mirror/logic/table_rule.h"
 #include "lib/common/base/random.h"
 
 namespace cantle::proto::mirror {

@@ -2,10 +2,10 @@
 
 #include <random>
 
-#include "cmd/partc/backup/directory.h"
-#include "cmd/partc/backup/logic/changed_keys.h"
-#include "cmd/partc/backup/ranges/range_check.h"
-#include "cmd/partc/backup/ranges/range_writer.h"
+#include "cmd/partc-backup/backup/directory.h"
+#include "cmd/partc-backup/backup/logic/changed_keys.h"
+#include "cmd/partc-backup/backup/ranges/range_check.h"
+#include "cmd/partc-backup/backup/ranges/range_writer.h"
 
 namespace cantle::backup {
 namespace {

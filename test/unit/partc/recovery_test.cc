@@ -3,11 +3,11 @@
 
 #include <random>
 
-#include "cmd/partc/archive/archive.h"
-#include "cmd/partc/backup/change_set.h"
-#include "cmd/partc/backup/segment.h"
-#include "cmd/partc/backup/time_text.h"
-#include "cmd/partc/mirror/state.h"
+#include "cmd/partc-backup/archive/archive.h"
+#include "lib/control/changes/change_set.h"
+#include "cmd/partc-backup/backup/segment.h"
+#include "cmd/partc-backup/backup/time_text.h"
+#include "cmd/partc-backup/mirror/state.h"
 #include "cmd/partd/marks/logic/hold.h"
 #include "cmd/partd/marks/logic/taker.h"
 #include "lib/common/model/fence.h"

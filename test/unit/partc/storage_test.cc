@@ -1,5 +1,5 @@
 // Locations, rclone's messages and the lease.
-#include "cmd/partc/storage/storage.h"
+#include "cmd/partc-backup/storage/storage.h"
 
 #include <gtest/gtest.h>
 
@@ -7,9 +7,9 @@
 #include <set>
 #include <utility>
 
-#include "cmd/partc/storage/lease.h"
-#include "cmd/partc/storage/location.h"
-#include "cmd/partc/storage/rclone_log.h"
+#include "cmd/partc-backup/storage/lease.h"
+#include "cmd/partc-backup/storage/location.h"
+#include "cmd/partc-backup/storage/rclone_log.h"
 
 namespace cantle::storage {
 namespace {

@@ -1,4 +1,4 @@
-#include "cmd/partc/redis/key_audit.h"
+#include "lib/control/partc/key_audit.h"
 #include "lib/redis/damage_list.h"
 #include "test/unit/respgate/harness.h"
 

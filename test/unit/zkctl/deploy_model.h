@@ -5,8 +5,8 @@
 
 #include <optional>
 
-#include "cmd/zkctl/deploy/logic/steps.h"
-#include "cmd/zkctl/setup/plan.h"
+#include "cmd/zkctl-site/deploy/logic/steps.h"
+#include "cmd/zkctl-site/setup/plan.h"
 
 namespace cantle::deploy {
 

@@ -5,8 +5,8 @@
 #include <algorithm>
 #include <cstdlib>
 
-#include "cmd/zkctl/deploy/logic/checks.h"
-#include "cmd/zkctl/deploy/logic/recovery.h"
+#include "cmd/zkctl-site/deploy/logic/checks.h"
+#include "cmd/zkctl-site/deploy/logic/recovery.h"
 #include "lib/common/base/random.h"
 #include "test/unit/zkctl/deploy_model.h"
 

@@ -2,9 +2,9 @@
 
 #include <algorithm>
 
-#include "cmd/zkctl/deploy/logic/checks.h"
-#include "cmd/zkctl/deploy/logic/recovery.h"
-#include "cmd/zkctl/deploy/logic/zookeeper_address.h"
+#include "cmd/zkctl-site/deploy/logic/checks.h"
+#include "cmd/zkctl-site/deploy/logic/recovery.h"
+#include "cmd/zkctl-site/deploy/logic/zookeeper_address.h"
 
 namespace cantle::deploy {
 namespace {
