@@ -76,11 +76,13 @@ endif
 # one archive of hot code and one of cold code.
 # test/lint/layers.sh says which may use which.
 MODULES := $(filter-out lib/api lib/common lib/design,$(patsubst %/,%,$(sort $(wildcard lib/*/ lib/common/*/))))
-BINARIES := $(notdir $(patsubst %/,%,$(dir $(wildcard cmd/*/main.cc))))
+BINARIES := $(notdir $(patsubst %/,%,$(dir $(wildcard cmd/*/main.cc)))) respgate-transfer
+# partc, zkctl and respgate execute these for some of their subcommands.
+SUBPROGRAMS := partc-backup zkctl-site respgate-transfer
 archive = $(foreach d,$(1),$(B)/obj/$(d).a $(B)/obj/$(d).cold.a)
 ALL_ARCHIVES := $(call archive,$(MODULES))
 obj = $(patsubst %.cc,$(B)/obj/%.o,$(1))
-MAINS := $(BINARIES:%=$(B)/obj/cmd/%/main.o)
+MAINS := $(call obj,$(wildcard cmd/*/main.cc cmd/*/*/main.cc))
 
 # The sources of a module are compiled in groups (.build/groups). The files in ALONE are not: another program
 # links or replaces them, or they would make partc load libsystemd, or a private name collides with a name in a header,
@@ -116,12 +118,13 @@ $(COLD) $(call objects_under,test/unit/ test/conformance/): private OPT := -Og $
 # Whether g++ sees that msgpack::zone pairs malloc with free depends on what it inlines.
 $(call objects_under,test/unit/wire/): private CXXFLAGS += -Wno-mismatched-new-delete
 # ASan's checks compile faster as calls than inline.
-$(MAINS) $(call objects_under,cmd/zkctl/ test/unit/ test/conformance/): private CXXFLAGS += \
+$(MAINS) $(call objects_under,cmd/zkctl/ cmd/zkctl-site/ test/unit/ test/conformance/): private CXXFLAGS += \
   $(if $(findstring address,$(SAN)),--param=asan-instrumentation-with-call-threshold=0)
 endif
 
 SCRIPTS := $(notdir $(wildcard cmd/cantle-local))
-CORE_PROGRAMS := $(filter-out httpgate respgate,$(BINARIES)) $(SCRIPTS)
+GATEWAY_PROGRAMS := httpgate respgate respgate-transfer
+CORE_PROGRAMS := $(filter-out $(GATEWAY_PROGRAMS),$(BINARIES)) $(SCRIPTS)
 UNIT_DIRS := $(sort $(patsubst %/,%,$(dir $(filter test/unit/%,$(GROUPED)))))
 
 .PHONY: all programs deps demo-deps lint-deps clang-deps peers-deps databases-deps queue-deps demo test test-full test-slice release-check test-asan test-tsan lint-base test-build test-san tidy typecheck test-unit test-sim test-conformance test-bats test-faults test-compat test-drill test-queues test-soak test-mutants test-long bench bench-aging bench-interfaces bench-scale bench-peers lint fmt clean help
@@ -179,12 +182,17 @@ hot_first = $(filter-out $(COLD),$(filter %.o,$(1))) $(filter-out %.cold.a,$(fil
 link = @mkdir -p $(@D); echo "  LINK  $@"; $(CXX) $(LDFLAGS) $(call hot_first,$^) $(1) $(LDLIBS) -o $@.$$$$ && mv $@.$$$$ $@
 
 define binary_rules
-$(B)/bin/$(1): $(call objects,cmd/$(1)) $(ALL_ARCHIVES)
+$(B)/bin/$(1): $(2) $(call archive,$(filter-out $(if $(filter $(1),$(GATEWAY_PROGRAMS)),,lib/gateway),$(MODULES)))
 	$$(call link,$$(ALLOCATOR))
 endef
-$(foreach b,$(BINARIES),$(eval $(call binary_rules,$(b))))
+$(foreach b,$(filter-out respgate%,$(BINARIES)),$(eval $(call binary_rules,$(b),$(call objects,cmd/$(b)))))
+# These two share a folder, because an import replays Redis commands through the gateway's command engine.
+TRANSFER_OBJECTS := $(call objects_under,cmd/respgate/transfer/ cmd/respgate/replay/)
+$(eval $(call binary_rules,respgate,$(filter-out $(TRANSFER_OBJECTS),$(call objects,cmd/respgate))))
+$(eval $(call binary_rules,respgate-transfer,$(call obj,cmd/respgate/transfer/main.cc) $(call archive,cmd/respgate)))
+TOOLS := $(addprefix $(B)/bin/,partc partc-backup zkctl zkctl-site)
 # Scripts start these tools once per key or table, and tcmalloc clears about 5 MB of memory in every new process.
-$(B)/bin/partc $(B)/bin/zkctl: ALLOCATOR :=
+$(TOOLS): ALLOCATOR :=
 # Each shared library delays a program's start. Those that parse outside input, such as OpenSSL, libuv and zlib, stay
 # shared so that the system's security updates apply. List the static ones in .build/bundle.sh, for their licences.
 ifeq ($(SAN),)
@@ -193,11 +201,11 @@ STATIC_LIBS := $(filter -labsl_%,$(ABSL_LIBS))
 prefer_static = $(or $(wildcard $(patsubst -l%,$(ARCHIVE_DIR)lib%.a,$(filter $(STATIC_LIBS),$(1)))),$(1))
 # nostart-stop-gc keeps the section that lists the crash points.
 $(BINARIES:%=$(B)/bin/%): private LDLIBS := -Wl,--gc-sections,-z,nostart-stop-gc $(foreach l,$(LDLIBS),$(call prefer_static,$(l)))
-$(B)/bin/partc $(B)/bin/zkctl: private LDLIBS += -static-libstdc++ -static-libgcc
+$(TOOLS): private LDLIBS += -static-libstdc++ -static-libgcc
 endif
 # Lua is static because cmd/respgate/script/string_table.cc replaces one of its internal functions.
 RESPGATE_LIBS := -llua5.1-cjson -llua5.1-bitop -l:liblua5.1.a -Wl,--wrap=luaS_newlstr -llzf
-$(B)/bin/respgate $(B)/test/unit_respgate $(B)/test/sim $(B)/test/drill: private LDLIBS += $(RESPGATE_LIBS)
+$(B)/bin/respgate $(B)/bin/respgate-transfer $(B)/test/unit_respgate $(B)/test/sim $(B)/test/drill: private LDLIBS += $(RESPGATE_LIBS)
 
 # The client library. Raise the number in its name when a change to lib/api/cantle breaks compiled programs.
 # It is never unloaded, because the thread of a closed client may still be running.
@@ -221,7 +229,7 @@ $(B)/bin/cantle-local: cmd/cantle-local/main.sh $(wildcard cmd/cantle-local/*.sh
 	@mkdir -p $(@D) && sed -E 's,^source ".*/(.*)"$$,cat $(<D)/\1,e' $< >$@.new && chmod 755 $@.new && mv $@.new $@
 
 # One test program per folder of test/unit, named after it. It links the programs whose headers or rigs it includes.
-tested = $(filter $(shell grep -ohP '"(cmd|test/unit)/\K\w+' $(wildcard $(1)/*.cc $(1)/*.h)),$(BINARIES))
+tested = $(filter $(shell grep -ohP '"(cmd|test/unit)/\K[\w-]+' $(wildcard $(1)/*.cc $(1)/*.h)),$(BINARIES))
 define unit_rules
 $(B)/test/unit_$(notdir $(1)): $(call objects,$(1)) $(ALL_ARCHIVES) $(call archive,test/support $(addprefix cmd/,$(call tested,$(1))))
 	$$(call link,-lgtest_main -lgtest)
@@ -233,13 +241,13 @@ $(B)/test/unit_base: private LDLIBS += $(ALLOCATOR)
 # The simulator runs the real daemons, with test/sim/io in place of lib/common/io and lib/common/coord/open.cc.
 $(B)/test/sim: $(call objects,test/sim) $(call obj,$(patsubst %,lib/common/io/%.cc,address certificate fiber resolver task tls tls_stream)) \
   $(filter-out %/open.o,$(call objects,lib/common/coord)) $(filter-out $(call archive,lib/common/io lib/common/coord),$(ALL_ARCHIVES)) \
-  $(patsubst %,$(B)/obj/test/sim/%_main.o,partc zkctl splitter) \
-  $(call archive,$(addprefix cmd/,partd replpush mdserver httpgate respgate partc routegen splitter zkctl) test/support test/drill)
+  $(patsubst %,$(B)/obj/test/sim/%_main.o,partc partc-backup zkctl splitter) \
+  $(call archive,$(addprefix cmd/,partd replpush mdserver httpgate respgate partc partc-backup routegen splitter zkctl) test/support test/drill)
 	$(call link,-lgtest -Wl$(comma)--wrap=clock_gettime$(comma)--wrap=getrandom)
 # The simulated drill calls the tools' main functions.
 $(B)/obj/test/sim/%_main.o: $(B)/obj/cmd/%/main.o
-	@mkdir -p $(@D) && objcopy --redefine-sym main=$*_main $< $@
-$(B)/test/drill: $(call objects,test/drill) $(ALL_ARCHIVES) $(call archive,cmd/partc cmd/respgate) | $(B)/test/drill_faults.so $(B)/test/slow_sync.so
+	@mkdir -p $(@D) && objcopy --redefine-sym main=$(subst -,_,$*)_main $< $@
+$(B)/test/drill: $(call objects,test/drill) $(ALL_ARCHIVES) $(call archive,cmd/partc-backup cmd/respgate) | $(B)/test/drill_faults.so $(B)/test/slow_sync.so
 	$(call link)
 $(B)/test/drill_faults.so: $(call obj,test/drill/storage_calls.cc)
 	$(call link,-shared)
@@ -261,7 +269,7 @@ KEEP ?= 0
 demo-deps: compiler
 	@.build/deps.sh build run $(if $(filter zk,$(COORD)),zookeeper)
 demo: demo-deps ## the main job, end to end, on this machine (COORD=file|zk, KEEP=1)
-	+@$(BUILD) $(addprefix $(B)/bin/,$(CORE_PROGRAMS))
+	+@$(BUILD) $(addprefix $(B)/bin/,$(filter-out $(SUBPROGRAMS),$(CORE_PROGRAMS)))
 	@COORD=$(COORD) KEEP=$(KEEP) CANTLE_BIN=$(CURDIR)/$(B)/bin test/demo/demo.sh
 
 # --- tests. Each ends with one line, N passed, N failed, N skipped; see test/README.md. -----------

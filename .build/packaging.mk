@@ -25,12 +25,13 @@ install-programs:
 	install -m 755 $(addprefix $(B)/bin/,$(BINARIES) $(SCRIPTS)) $(DESTDIR)$(PREFIX)/bin
 	install -D -m 644 -t $(DESTDIR)$(PREFIX)/lib/cantle $(OWNER_ONLY)
 	for p in man/*.[1-8]; do install -D -m 644 $$p $(DESTDIR)$(PREFIX)/share/man/man$${p##*.}/$${p##*/}; done
+	for s in $(SUBPROGRAMS); do p=$$(basename man/$${s%-*}.[18]); ln -sf $$p $(DESTDIR)$(PREFIX)/share/man/man$${p##*.}/$$s.$${p##*.}; done
 	install -D -m 644 -t $(DESTDIR)$(PREFIX)/share/doc/cantle lib/design/interface.md
 	for u in systemd/*.service systemd/*.target systemd/*.timer; do sed 's|@PREFIX@|$(PREFIX)|g; s|/etc/cantle/|$(SYSCONFDIR)/cantle/|g' $$u >$(DESTDIR)$(UNITDIR)/$${u##*/}; done
 	for g in httpgate respgate; do sed '/^Description=/s/$$/ %i/; s/\.env$$/-%i.env/' $(DESTDIR)$(UNITDIR)/$$g.service >$(DESTDIR)$(UNITDIR)/$$g@.service; done
 	install -D -m 644 systemd/cantle.sysusers $(DESTDIR)$(PREFIX)/lib/sysusers.d/cantle.conf
 	install -D -m 644 systemd/cantle.tmpfiles $(DESTDIR)$(PREFIX)/lib/tmpfiles.d/cantle.conf
-	for p in $(BINARIES) $(SCRIPTS); do install -D -m 644 etc/completion/cantle.bash $(DESTDIR)$(PREFIX)/share/bash-completion/completions/$$p; done
+	for p in $(filter-out $(SUBPROGRAMS),$(BINARIES)) $(SCRIPTS); do install -D -m 644 etc/completion/cantle.bash $(DESTDIR)$(PREFIX)/share/bash-completion/completions/$$p; done
 	install -D -m 644 -t $(DESTDIR)$(PREFIX)/share/cantle/prometheus etc/prometheus/*.yml
 	install -D -m 644 -t $(DESTDIR)$(PREFIX)/share/cantle/grafana etc/grafana/*.json
 	install -D -m 644 -t $(DESTDIR)$(PREFIX)/share/cantle/haproxy etc/haproxy/haproxy.cfg

@@ -4,9 +4,9 @@
 #include <map>
 #include <string>
 
-#include "lib/control/partc/tool.h"
 #include "lib/common/model/map/table_config.h"
 #include "lib/common/model/messages/mark_messages.h"
+#include "lib/control/partc/tool.h"
 
 namespace cantle::partc {
 

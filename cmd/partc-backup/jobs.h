@@ -2,14 +2,10 @@
 // nothing without --job.
 #pragma once
 
-#include "lib/control/partc/tool.h"
 #include "lib/control/model/job.h"
+#include "lib/control/partc/command_line.h"
 
 namespace cantle::partc {
-
-struct JobFlags {
-  std::string name{}, max_age{};
-};
 
 class Job {
  public:

@@ -7,6 +7,7 @@
 #include <string_view>
 #include <vector>
 
+#include "cmd/partc/formats/format.h"
 #include "lib/control/partc/tool.h"
 
 namespace cantle::partc {

@@ -2,11 +2,11 @@
 
 #include <utility>
 
-#include "lib/control/partc/tool.h"
 #include "lib/client/await.h"
 #include "lib/client/scanned_table.h"
 #include "lib/common/daemon/descriptor.h"
 #include "lib/common/daemon/output_stream.h"
+#include "lib/control/partc/tool.h"
 
 namespace cantle::partc {
 

@@ -5,8 +5,8 @@
 #include <functional>
 #include <string>
 
-#include "lib/control/partc/pages.h"
 #include "lib/client/scan/instant_scan.h"
+#include "lib/control/partc/pages.h"
 
 namespace cantle::partc {
 

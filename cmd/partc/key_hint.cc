@@ -7,12 +7,6 @@
 
 namespace cantle::partc {
 
-void suggest_escaped(const Tool& tool, cli::KeyLook least) {
-  static bool printed = false;
-  if (cli::suspect_key().look >= least && !std::exchange(printed, true))
-    tool.report(base::Code::not_found, "warning: " + cli::escaped_hint(cli::suspect_key().text));
-}
-
 void suggest_escaped_if_absent(Tool& tool, client::Client& client, const CommonFlags& flags, cli::KeyLook least) {
   constexpr base::Duration kProbeTimeout = std::chrono::seconds(2);
   auto key = cli::suspect_key().text;

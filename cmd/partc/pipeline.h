@@ -5,8 +5,8 @@
 #include <memory>
 #include <vector>
 
-#include "lib/control/partc/tool.h"
 #include "lib/common/io/loop.h"
+#include "lib/control/partc/tool.h"
 
 namespace cantle::partc {
 

@@ -1,8 +1,8 @@
 // Points on the command line and in the output, for spatial tables.
 #pragma once
 
-#include "lib/control/partc/tool.h"
 #include "lib/common/model/space/point.h"
+#include "lib/control/partc/tool.h"
 
 namespace cantle::partc {
 

@@ -3,8 +3,8 @@
 
 #include <functional>
 
-#include "lib/control/partc/tool.h"
 #include "lib/common/model/messages/repair_messages.h"
+#include "lib/control/partc/tool.h"
 
 namespace cantle::partc {
 

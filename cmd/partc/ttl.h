@@ -3,8 +3,8 @@
 
 #include <optional>
 
-#include "lib/control/partc/tool.h"
 #include "lib/common/daemon/output_stream.h"
+#include "lib/control/partc/tool.h"
 
 namespace cantle::partc {
 

@@ -1,30 +1,24 @@
 // zkctl: everything about the coordination service. Flags here, a verb a function (verbs.h).
-#include <unistd.h>
-
 #include "cmd/zkctl/cli/verb_list.h"
-#include "cmd/zkctl-site/deploy/command.h"
 #include "cmd/zkctl/jobs.h"
 #include "cmd/zkctl/membership.h"
 #include "cmd/zkctl/rebuild/commands.h"
 #include "cmd/zkctl/recover/command.h"
 #include "cmd/zkctl/security/commands.h"
-#include "cmd/zkctl-site/setup/commands.h"
-#include "cmd/zkctl-site/setup/site.h"
 #include "cmd/zkctl/space/command.h"
 #include "cmd/zkctl/stale.h"
 #include "cmd/zkctl/storage.h"
 #include "cmd/zkctl/undrop/command.h"
 #include "cmd/zkctl/verbs.h"
-#include "lib/common/coord/zookeeper/zk_hosts.h"
 #include "lib/common/daemon/access/access_control.h"
 #include "lib/common/daemon/cli/app.h"
 #include "lib/common/daemon/cli/deferred.h"
 #include "lib/common/daemon/cli/escaped_keys.h"
-#include "lib/common/daemon/cli/option_source.h"
 #include "lib/common/daemon/help.h"
 #include "lib/common/daemon/interrupt.h"
 #include "lib/common/daemon/output_stream.h"
 #include "lib/common/model/map/table_options.h"
+#include "lib/control/zkctl/command_line.h"
 
 namespace {
 
@@ -57,9 +51,6 @@ struct AllFlags {
   StorageFlags storage;
   space::SpaceFlags space;
   SecurityFlags security;
-  setup::CertFlags cert;
-  setup::SetupFlags setup;
-  deploy::DeployFlags deploy;
   FsckFlags fsck;
   ExplainFlags explain;
   recovery::RecoverFlags recover;
@@ -344,98 +335,6 @@ void add_security_verbs(cli::App& app, Verbs& verbs, SecurityFlags& f) {
     sub->add_flag("--ensemble", f.ensemble, "Include ZooKeeper's root and its own znodes");
 }
 
-cli::App* add_cert_verbs(cli::App& app, Verbs& verbs, setup::CertFlags& f) {
-  auto* cert = app.add_subcommand("cert", "TLS certificates: ca, issue, renew, list")->require_subcommand(1);
-  auto* ca = verbs.add(cert, "ca", "Create a certificate authority in ca.pem and ca.key", f, setup::cert_ca);
-  ca->footer("example: zkctl cert ca --dir certs");
-  auto* issue = verbs.add(cert, "issue", "Create a certificate in NAME.pem and NAME.key", f, setup::cert_issue);
-  issue->add_option("name", f.name, "Common name, as used in the roles file")->required();
-  issue->add_option("--host", f.hosts, "Host name or IP address of a server; repeatable. Omit it for a client")
-      ->delimiter(',')
-      ->allow_extra_args(false);
-  issue->footer("example: zkctl cert issue db1 --host db1.example.com --dir certs");
-  auto* renew = verbs.add(cert, "renew", "Extend certificates and keep their keys", f, setup::cert_renew);
-  auto* names = renew->add_option("name", f.names, "Certificates to renew; default: those that expire soon");
-  renew->add_option("--within", f.within, "Renew the certificates that expire within this time")
-      ->capture_default_str()
-      ->excludes(names);
-  renew->footer("example: zkctl cert renew --dir certs");
-  auto* list = verbs.add(cert, "list", "List the certificates and their expiry times", f, setup::cert_list);
-  list->footer("example: zkctl cert list --dir certs");
-  for (auto* sub : {ca, issue, renew})
-    sub->add_option("--valid", f.valid, "Period of validity; default: 365d, or 3650d for the CA");
-  for (auto* sub : {ca, issue, renew, list})
-    sub->add_option("--dir", f.directory, "Directory of the CA and its certificates")->capture_default_str();
-  return cert;
-}
-
-cli::App* add_setup_verb(cli::App& app, Verbs& verbs, setup::SetupFlags& f) {
-  auto* sub = verbs.add(&app, "setup", "Write each host's configuration, certificate and roles", f, setup::write_setup);
-  sub->add_option("directory", f.directory, "Where to keep the files; name it again to add hosts or update them")
-      ->required();
-  sub->add_option("host", f.hosts, "Host name or IP address, optionally as HOST=RACK");
-  sub->add_flag("--mirror", f.mirror, "Also write the credentials of a mirror to or from this cluster");
-  sub->add_flag("--zookeeper", f.zookeeper, "Run ZooKeeper on the hosts; the default for a new site without --coord");
-  sub->add_flag("--http", f.http, "Run the HTTP gateway on every host");
-  sub->add_flag("--resp", f.resp, "Run the Redis gateway on every host");
-  auto* metrics = sub->add_flag("--metrics", f.metrics, "Turn on every daemon's metrics; the default for a new site");
-  sub->add_flag("--no-metrics", f.no_metrics, "Leave the metrics of a new site off")->excludes(metrics);
-  sub->add_option("--name", f.names, "Add a name, such as a load balancer's, to every host's certificate; repeatable")
-      ->delimiter(',')
-      ->allow_extra_args(false);
-  sub->add_option("--backup", f.backup, "Host that runs the daily backup and the archiver");
-  auto* application = sub->add_option("--app", f.app, "Write the certificate and token of this application");
-  sub->add_option("--reader", f.reads, "Tables it may read, comma-separated")->join(',')->needs(application);
-  sub->add_option("--writer", f.writes, "Tables it may read and write")->join(',')->needs(application);
-  sub->add_option("--revoke", f.revoke, "Delete this application's roles, tokens and certificate");
-  sub->add_option("--rotate", f.rotate, "Give this application a new token; its earlier ones stay valid");
-  sub->add_option("--finish-rotation", f.finish_rotation, "Revoke all but this application's newest token");
-  sub->add_option("--config-dir", f.config_dir, "Where the hosts will keep their files; default: /etc/cantle");
-  sub->add_option("--user", f.user, "User that runs the servers; default: cantle");
-  sub->add_option("--servers", f.servers, "Partition servers on each named host, or on all")
-      ->check(cli::Range(size_t{1}, setup::kHostServersMax));
-  sub->add_option("--gateways", f.gateways, "Gateways of each kind on those hosts")
-      ->check(cli::Range(size_t{1}, setup::kHostGatewaysMax));
-  sub->add_option("--disks", f.disks, "Mount points of their data disks, comma-separated")->join(',');
-  sub->add_option("--memory-mib", f.memory_mib, "Memory that each host's partition servers share; 0: as in cantle.conf")
-      ->check(cli::Range(0, 1 << 24));
-  auto* replace = sub->add_option("--replace", f.replace, "Host, running or lost, whose place the new host takes");
-  sub->add_option("--remove", f.remove, "Host to take out of the cluster")->excludes(replace);
-  sub->add_option("--replace-disk", f.replace_disk, "Mount point of the named host whose disk was lost");
-  sub->add_flag("--undo", f.undo, "Undo the last change that has not been deployed");
-  daemon::group_options(*sub, "Host options", "--config-dir --user --servers --gateways --disks --memory-mib");
-  daemon::group_options(*sub, "Options for changing hosts", "--replace --remove --replace-disk --undo");
-  daemon::group_options(*sub, "Application options", "--app --reader --writer --revoke --rotate --finish-rotation");
-  sub->footer(
-      "example: zkctl setup site db1 db2 db3 --resp --name kv.example --backup db1\n"
-      "example: zkctl setup site --app shop --writer orders");
-  return sub;
-}
-
-cli::App* add_deploy_verb(cli::App& app, Verbs& verbs, deploy::DeployFlags& f) {
-  auto* sub = verbs.add(&app, "deploy", "Apply a setup directory to its hosts over ssh", f, deploy::run_deploy);
-  sub->add_option("directory", f.directory, "Directory written by zkctl setup")->required();
-  sub->add_option("--package", f.package, "Debian package of cantle to install or upgrade to");
-  sub->add_flag("--dry-run", f.dry_run, "Check the hosts and print the steps; exit with status 2 if there are any");
-  sub->add_flag("--allow-downtime", f.allow_downtime, "Restart a host even if tables are unavailable without it");
-  sub->add_flag("--plaintext-zookeeper", f.plaintext_zookeeper,
-                "Allow a ZooKeeper that does not use TLS; exposes its password");
-  sub->add_option("--skip", f.skip, "Leave out these unreachable hosts, comma-separated")->join(',');
-  sub->add_flag("--force", f.force, "Overwrite changes from another copy of the directory, and stop its deploy");
-  sub->add_option("--reset-zookeeper", f.reset_zookeeper, "Replace this host's damaged ZooKeeper data from the others");
-  sub->add_flag("--accept-loss", f.accept_loss, "Rebuild the cluster from the surviving hosts if most are lost");
-  sub->add_option("--recover-from", f.recover_from, "Recreate a lost directory from this host and its peers")
-      ->excludes("--dry-run", "--skip");
-  sub->add_option("--ssh-option", f.ssh_options, "Option for ssh -o, such as User=admin; repeatable")
-      ->allow_extra_args(false);
-  sub->add_option("--timeout", f.timeout, "Time limit for each step, except moving replicas")->capture_default_str();
-  daemon::group_options(*sub, "Recovery options", "--force --reset-zookeeper --accept-loss --recover-from");
-  sub->footer(
-      "The cluster's settings come from admin.conf in the directory.\n"
-      "example: zkctl deploy site --package cantle_*.deb");
-  return sub;
-}
-
 void add_checks(cli::App& app, Verbs& verbs, AllFlags& f) {
   auto* wait = verbs.add(&app, "wait", "Wait until conditions hold", f.wait, zkctl::wait);
   wait->add_option("condition", f.wait.conditions, "KIND:NAME:STATE, see below");
@@ -482,20 +381,6 @@ void add_checks(cli::App& app, Verbs& verbs, AllFlags& f) {
   explain->footer("example: zkctl explain packages bash");
 }
 
-// The caller's shell may be set up for another cluster, which must not affect a site directory.
-void ignore_other_cluster(const cli::App& app, const std::vector<std::string>& arguments, const setup::SetupFlags& site,
-                          daemon::GlobalFlags& global) {
-  const auto is_foreign = [&](const char* flag) {
-    const auto source = daemon::source_of(*app.get_option(flag), arguments);
-    if (source == daemon::Source::command_line) return false;
-    if (source == daemon::Source::file_or_default && global.tls.ca.ends_with("/ca.pem")) return true;
-    const bool updates_ensemble = !(site.replace + site.remove).empty() && coord::zk::is_zookeeper_url(global.coord);
-    return setup::Site(site.directory).has("plan") && !updates_ensemble;
-  };
-  if (is_foreign("--coord")) global.coord.clear();
-  if (is_foreign("--cluster")) global.cluster = daemon::GlobalFlags().cluster;
-}
-
 void describe(cli::App& app) {
   daemon::set_common_uses(
       app, {{"Check the cluster; each problem comes with the command that fixes it", "zkctl status"},
@@ -515,19 +400,11 @@ void describe(cli::App& app) {
 }  // namespace
 
 int main(int argc, char** argv) {
-  const std::vector<std::string> arguments(argv + std::min(argc, 1), argv + argc);
-  // It may name the admin.conf of a directory that was moved or lost.
-  if (const char* config = std::getenv("CANTLE_CONFIG"); config != nullptr && !arguments.empty() &&
-      (arguments[0] == "setup" || arguments[0] == "deploy") && ::access(config, F_OK) != 0)
-    ::unsetenv("CANTLE_CONFIG");
   daemon::continue_after_closed_output();
   cli::App app("Set up, inspect and repair a cantle cluster through its coordination service.");
-  daemon::GlobalFlags global;
-  global.log_level = "warn";  // what a person typed is answered, not logged
-  daemon::add_global_flags(app, global);
-  daemon::add_admin_flags(app, global);
-  app.require_subcommand(1);  // exactly: a table that is called like a verb is an argument
-  Tool tool(global);
+  SharedFlags shared;
+  add_shared_flags(app, shared);
+  Tool tool(shared.global);
   AllFlags flags;
   Verbs verbs(app, tool);
   cli::defer(app, "wait status jobs fsck explain", [&] { add_checks(app, verbs, flags); });
@@ -543,19 +420,12 @@ int main(int argc, char** argv) {
   cli::defer(app, "recover", [&] { add_recover_verb(app, verbs, flags.recover); });
   cli::defer(app, "inventory rebuild", [&] { add_rebuild_verbs(app, verbs, flags); });
   cli::defer(app, "token roles acl", [&] { add_security_verbs(app, verbs, flags.security); });
-  cli::defer(app, "cert setup deploy", [&] {
-    // These open no connection themselves, and must work while the configured certificate is missing or expired.
-    for (auto* sub : {add_cert_verbs(app, verbs, flags.cert), add_setup_verb(app, verbs, flags.setup),
-                      add_deploy_verb(app, verbs, flags.deploy)})
-      sub->callback([&global] { global.tls.mode = "off"; });
-  });
+  cli::defer(app, "cert setup deploy", [&] { add_site_commands(app, shared); });
+  cli::delegate(app, "cert setup deploy", "zkctl-site");
   cli::defer(app, "init tree ls cat set", [&] { add_znode_verbs(app, verbs, flags); });
   cli::defer(app, "", [&] { describe(app); });
-  return daemon::run(app, argc, argv, global, [&]() -> base::Result<int> {
+  return daemon::run(app, argc, argv, shared.global, [&]() -> base::Result<int> {
     TRY(cli::refuse_escaped_binary(cli::suspect_key().text));
-    if (flags.setup.undo && app.get_subcommand("setup")->parse_order().size() > 2)
-      return base::fail(base::Code::usage, "--undo takes no hosts or other changes");
-    if (app.got_subcommand("setup")) ignore_other_cluster(app, arguments, flags.setup, global);
     if (app.got_subcommand("fsck")) daemon::set_interrupt_note("the check is incomplete");
     if (app.got_subcommand("recover") || app.got_subcommand("rebuild") ||
         (app.got_subcommand("quorum") && app.get_subcommand("quorum")->got_subcommand("recover")))

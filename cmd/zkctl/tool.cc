@@ -202,13 +202,6 @@ void Tool::pause(base::Duration time) {
 
 // --- Words -------------------------------------------------------------------------------------
 
-std::vector<std::string> split_list(const std::string& text) {
-  std::vector<std::string> words;
-  for (const auto word : base::split(text, ','))
-    if (const auto trimmed = base::trim_blanks(word); !trimmed.empty()) words.emplace_back(trimmed);
-  return words;
-}
-
 base::Result<std::vector<ServerId>> parse_servers(const std::string& list) {
   std::vector<ServerId> servers;
   for (auto& name : split_list(list)) {

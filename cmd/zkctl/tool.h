@@ -23,6 +23,7 @@
 #include "lib/common/io/signal.h"
 #include "lib/common/model/map/table_config.h"
 #include "lib/common/model/messages/client_messages.h"
+#include "lib/control/zkctl/command_line.h"
 
 namespace cantle::zkctl {
 
@@ -113,7 +114,6 @@ class Tool {
   bool interrupted_ = false;
 };
 
-std::vector<std::string> split_list(const std::string& text);  // "a,b , c"
 base::Result<std::vector<model::ServerId>> parse_servers(const std::string& list);
 std::string_view name_of(model::PartitionState state);
 using model::join;

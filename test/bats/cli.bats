@@ -154,17 +154,17 @@ headings() { "$@" --help | grep -oP '^[A-Z][\w ]*(?=:$|, described)' | paste -sd
 }
 
 @test "every help starts with its description, usage and examples" {
-  local directory
-  for directory in "$BATS_TEST_DIRNAME"/../../cmd/*; do
-    run -0 check_help "${directory##*/}"
+  local program
+  for program in $(user_programs); do
+    run -0 check_help "$program"
     assert_output ''
   done
 }
 
 @test "every help fits two screens, and names all its flags and subcommands" {
-  local directory
-  for directory in "$BATS_TEST_DIRNAME"/../../cmd/*; do
-    run -0 check_size "${directory##*/}"
+  local program
+  for program in $(user_programs); do
+    run -0 check_size "$program"
     assert_output ''
   done
 }
@@ -260,10 +260,10 @@ END
 }
 
 @test "both completion scripts cover every program" {
-  local path
-  for path in "$BATS_TEST_DIRNAME"/../../cmd/*; do
-    grep -qw "^complete .*${path##*/}" "$COMPLETION/cantle.bash"
-    grep -qw "^#compdef .*${path##*/}" "$COMPLETION/_cantle"
+  local program
+  for program in $(user_programs); do
+    grep -qw "^complete .*$program" "$COMPLETION/cantle.bash"
+    grep -qw "^#compdef .*$program" "$COMPLETION/_cantle"
   done
 }
 

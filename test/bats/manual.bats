@@ -71,9 +71,8 @@ END
 }
 
 @test "every subcommand and flag in --help is in the program's manual page" {
-  local directory program
-  for directory in "$ROOT"/cmd/*; do
-    program=${directory##*/}
+  local program
+  for program in $(user_programs); do
     undocumented "$program" "$ROOT/man/$program".[18] >missing
     sed "s/^/$program: /" missing >>report
   done

@@ -2,7 +2,7 @@
 // reaches the parsers.
 #include <cstdint>
 
-#include "lib/control/changes/chain.h"
+#include "cmd/partc-backup/backup/manifest.h"
 #include "cmd/partc-backup/backup/segment.h"
 #include "cmd/partc-backup/backup/time_text.h"
 #include "cmd/partc-backup/mirror/state.h"
@@ -10,6 +10,7 @@
 #include "cmd/partc-backup/storage/rclone_log.h"
 #include "lib/common/base/bytes.h"
 #include "lib/common/base/check.h"
+#include "lib/control/changes/chain.h"
 
 namespace {
 

@@ -66,6 +66,9 @@ meta     model proto route coord
 hosts    model proto route coord
 cluster  model proto route coord task hosts
 copy     model proto route coord cluster
+changes  copy
+partc    cluster copy changes
+zkctl
 END
 layers lib/control/proto <<'END'
 metadata
@@ -77,7 +80,7 @@ END
 for path in lib/store/{disk,index,journal}; do may_include "$path" lib/common/ base model wire; done
 may_include lib/store/host lib/common/ base model wire io coord
 may_include lib/api lib/common/ base model io rpc coord
-for path in lib/{client,gateway} lib/control/{cluster,copy,hosts}; do
+for path in lib/{client,gateway} lib/control/{cluster,copy,hosts,changes,partc,zkctl}; do
   may_include "$path" lib/common/ base model wire io rpc coord daemon
   may_include "$path" lib/ common client control gateway redis
 done

@@ -5,8 +5,8 @@
 #include "cmd/partc-backup/archive/table_state.h"
 #include "cmd/partc-backup/backup/table_backup.h"
 #include "cmd/partc-backup/backup/time_text.h"
-#include "lib/control/partc/key_audit.h"
 #include "lib/common/model/map/redis_format.h"
+#include "lib/control/partc/key_audit.h"
 
 namespace cantle::backup {
 namespace {

@@ -8,6 +8,7 @@
 #include "cmd/partc-backup/backup/ranges/range_writer.h"
 #include "lib/common/base/random.h"
 #include "lib/common/model/map/table_config.h"
+#include "lib/control/partc/command_line.h"
 
 namespace cantle::backup {
 namespace {

@@ -5,12 +5,12 @@
 #include <set>
 
 #include "cmd/partc-backup/backup/logic/omission.h"
-#include "lib/control/changes/logic/positions.h"
 #include "lib/common/io/loop.h"
 #include "lib/common/model/fence.h"
 #include "lib/common/model/map/redis_format.h"
 #include "lib/common/model/restore_marker.h"
 #include "lib/common/model/timeline.h"
+#include "lib/control/changes/logic/positions.h"
 #include "lib/control/cluster/rebalancer.h"
 
 namespace cantle::backup {

@@ -8,10 +8,10 @@
 // explicitly omitted, because a transaction may span that table and the others.
 #pragma once
 
-#include "lib/control/changes/feed.h"
 #include "cmd/partc-backup/backup/segment_file.h"
 #include "cmd/partc-backup/catalog.h"
 #include "lib/client/marker.h"
+#include "lib/control/changes/feed.h"
 
 namespace cantle::backup {
 

@@ -8,8 +8,8 @@
 #include <set>
 #include <string>
 
-#include "lib/control/changes/chain.h"
 #include "cmd/partc-backup/backup/files.h"
+#include "lib/control/changes/chain.h"
 
 namespace cantle::backup {
 

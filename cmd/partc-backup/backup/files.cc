@@ -3,9 +3,9 @@
 #include <algorithm>
 
 #include "cmd/partc-backup/storage/location.h"
-#include "lib/control/partc/tool.h"
 #include "lib/common/base/integer.h"
 #include "lib/common/daemon/duration.h"
+#include "lib/control/partc/tool.h"
 
 namespace cantle::backup {
 

@@ -4,8 +4,9 @@
 #include <set>
 #include <string>
 
-#include "lib/control/changes/data_file.h"
+#include "cmd/partc-backup/backup/manifest.h"
 #include "cmd/partc-backup/storage/storage.h"
+#include "lib/control/changes/data_file.h"
 
 namespace cantle::partc {
 class Tool;

@@ -12,6 +12,7 @@
 #include "lib/common/model/map/table_config.h"
 #include "lib/common/model/map/table_options.h"
 #include "lib/common/model/record.h"
+#include "lib/control/partc/command_line.h"
 
 namespace cantle::backup {
 namespace {

@@ -8,20 +8,15 @@
 
 #include "lib/common/base/result.h"
 #include "lib/common/model/map/metadata.h"
+#include "lib/control/changes/data_file.h"
 
 namespace cantle::backup {
 
 constexpr uint32_t kBackupFormat = 1;  // one data file for each backup; partc reads it, but no longer writes it
 constexpr size_t kManifestBytesMax = size_t{25} << 20;  // fits the most boundaries, all escaped
 // Format 2 stores key ranges in separate files, which the backups of a chain share.
-constexpr uint32_t kRangeBackupFormat = 2, kRangeMibDefault = 128, kRangeMibMax = 4096;
+constexpr uint32_t kRangeBackupFormat = 2;
 constexpr size_t kRangeManifestBytesMax = size_t{256} << 20, kRangeFilesMax = 32;
-
-struct DataSummary {
-  uint64_t bytes = 0;
-  uint32_t crc = 0;
-  friend bool operator==(const DataSummary&, const DataSummary&) = default;
-};
 
 struct RangeFile {
   uint64_t backup = 0, id = 0;  // the number of the backup that wrote it, and a random ID

@@ -5,8 +5,9 @@
 
 #include <string>
 
-#include "cmd/partc/stream.h"
+#include "lib/common/base/time.h"
 #include "lib/common/daemon/interrupt.h"
+#include "lib/common/daemon/progress.h"
 
 namespace cantle::backup {
 
@@ -39,7 +40,7 @@ class Meter {
     return phase_ + " " + std::to_string(records_) + (total_ != 0 ? " of " + std::to_string(total_) : "") + " " + unit_;
   }
 
-  partc::Progress line_;
+  daemon::Progress line_;
   std::string phase_, unit_;
   uint64_t total_, records_ = 0;
 };

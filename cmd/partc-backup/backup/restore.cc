@@ -9,10 +9,7 @@
 #include "cmd/partc-backup/backup/restore_source.h"
 #include "cmd/partc-backup/backup/target.h"
 #include "cmd/partc-backup/backup/time_text.h"
-#include "lib/control/partc/pages.h"
 #include "cmd/partc-backup/catalog.h"
-#include "cmd/partc/key_hint.h"
-#include "lib/control/partc/key_audit.h"
 #include "lib/common/daemon/duration.h"
 #include "lib/common/io/loop.h"
 #include "lib/common/model/reserved_keys.h"
@@ -20,6 +17,8 @@
 #include "lib/control/copy/redis_table.h"
 #include "lib/control/copy/roles.h"
 #include "lib/control/copy/table_fill.h"
+#include "lib/control/partc/key_audit.h"
+#include "lib/control/partc/pages.h"
 #include "lib/redis/presence.h"
 
 namespace cantle::backup {

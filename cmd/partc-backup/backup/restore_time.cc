@@ -3,12 +3,12 @@
 #include <algorithm>
 
 #include "cmd/partc-backup/backup/logic/changed_keys.h"
-#include "lib/control/changes/logic/positions.h"
 #include "cmd/partc-backup/backup/ranges/journal_replay.h"
 #include "cmd/partc-backup/backup/time_text.h"
 #include "lib/client/marker.h"
 #include "lib/common/daemon/duration.h"
 #include "lib/common/io/loop.h"
+#include "lib/control/changes/logic/positions.h"
 #include "lib/control/cluster/rebalancer.h"
 
 namespace cantle::backup {

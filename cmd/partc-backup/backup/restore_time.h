@@ -2,7 +2,7 @@
 #pragma once
 
 #include "cmd/partc-backup/archive/archive.h"
-#include "cmd/partc-backup/backup/commands.h"
+#include "cmd/partc-backup/commands.h"
 
 namespace cantle::backup {
 

@@ -4,8 +4,8 @@
 
 #include <map>
 
-#include "lib/control/changes/data_file.h"
 #include "lib/common/model/fields.h"
+#include "lib/control/changes/data_file.h"
 
 namespace cantle::backup {
 

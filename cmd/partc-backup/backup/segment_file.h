@@ -1,8 +1,8 @@
 // Segments on disk.
 #pragma once
 
-#include "lib/control/changes/change_set.h"
 #include "cmd/partc-backup/backup/segment.h"
+#include "lib/control/changes/change_set.h"
 
 namespace cantle::storage {
 class Storage;

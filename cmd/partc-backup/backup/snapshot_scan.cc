@@ -2,9 +2,9 @@
 
 #include <utility>
 
-#include "lib/control/partc/tool.h"
 #include "lib/client/transport/hedge.h"
 #include "lib/common/io/loop.h"
+#include "lib/control/partc/tool.h"
 
 namespace cantle::backup {
 

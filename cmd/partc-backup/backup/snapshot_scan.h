@@ -6,10 +6,10 @@
 #include <optional>
 #include <string>
 
-#include "lib/control/changes/page_spool.h"
 #include "lib/client/client.h"
 #include "lib/client/scan/read_ahead.h"
 #include "lib/common/model/key_mapping.h"
+#include "lib/control/changes/page_spool.h"
 #include "lib/control/copy/record_stream.h"
 
 namespace cantle::backup {

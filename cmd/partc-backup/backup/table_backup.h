@@ -1,9 +1,10 @@
 // TableBackup: one backup of one table, while it is being made. It exists for readers once it is committed.
 #pragma once
 
-#include "lib/control/changes/change_set.h"
 #include "cmd/partc-backup/backup/directory.h"
 #include "cmd/partc-backup/backup/ranges/range_backup.h"
+#include "lib/control/changes/change_set.h"
+#include "lib/control/partc/command_line.h"
 #include "lib/control/partc/key_audit.h"
 #include "lib/control/partc/tool.h"
 

@@ -9,8 +9,8 @@
 #include <optional>
 #include <set>
 
-#include "lib/control/changes/data_file.h"
 #include "cmd/partc-backup/backup/snapshot_scan.h"
+#include "lib/control/changes/data_file.h"
 #include "lib/control/cluster/rebalancer.h"
 
 namespace cantle::backup {

@@ -1,11 +1,11 @@
 #include "cmd/partc-backup/backup/target.h"
 
-#include "lib/control/partc/pages.h"
 #include "lib/client/await.h"
 #include "lib/common/model/map/redis_format.h"
 #include "lib/common/model/map/table_config.h"
 #include "lib/common/model/map/table_options.h"
 #include "lib/control/cluster/groups.h"
+#include "lib/control/partc/pages.h"
 #include "lib/control/route/goals.h"
 #include "lib/redis/presence.h"
 

@@ -5,8 +5,8 @@
 #include <string>
 #include <vector>
 
-#include "cmd/partc-backup/backup/commands.h"
 #include "cmd/partc-backup/backup/manifest.h"
+#include "cmd/partc-backup/commands.h"
 #include "lib/common/model/map/operation.h"
 
 namespace cantle::backup {

@@ -2,10 +2,10 @@
 #pragma once
 
 #include "cmd/partc-backup/mirror/state.h"
-#include "lib/control/partc/tool.h"
 #include "lib/client/marker.h"
 #include "lib/common/io/signal.h"
 #include "lib/control/cluster/timelines.h"
+#include "lib/control/partc/tool.h"
 
 namespace cantle::mirror {
 

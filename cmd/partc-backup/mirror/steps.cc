@@ -3,12 +3,12 @@
 #include <algorithm>
 
 #include "cmd/partc-backup/backup/logic/omission.h"
-#include "lib/control/changes/logic/positions.h"
 #include "cmd/partc-backup/backup/time_text.h"
 #include "cmd/partc-backup/mirror/coverage.h"
 #include "cmd/partc-backup/mirror/table_sync.h"
 #include "lib/common/model/fence.h"
 #include "lib/common/model/restore_marker.h"
+#include "lib/control/changes/logic/positions.h"
 #include "lib/control/copy/redis_table.h"
 
 namespace cantle::mirror {

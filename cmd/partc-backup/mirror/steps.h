@@ -1,7 +1,7 @@
 // Steps: performs a command of partc mirror, as cmd/partc-backup/mirror/logic/plan.h lays it out.
 #pragma once
 
-#include "cmd/partc-backup/mirror/commands.h"
+#include "cmd/partc-backup/commands.h"
 #include "cmd/partc-backup/mirror/report.h"
 #include "cmd/partc-backup/mirror/standby.h"
 

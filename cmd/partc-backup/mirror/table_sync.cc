@@ -5,14 +5,14 @@
 #include <set>
 
 #include "cmd/partc-backup/backup/files.h"
-#include "lib/control/changes/logic/positions.h"
-#include "lib/control/partc/pages.h"
-#include "cmd/partc/formats/format.h"
 #include "lib/common/base/bytes.h"
 #include "lib/common/daemon/output_file.h"
 #include "lib/common/io/loop.h"
 #include "lib/common/model/key_mapping.h"
+#include "lib/control/changes/logic/positions.h"
 #include "lib/control/copy/redis_table.h"
+#include "lib/control/partc/json_line.h"
+#include "lib/control/partc/pages.h"
 #include "lib/redis/head.h"
 #include "lib/redis/keys.h"
 #include "lib/redis/presence.h"
@@ -140,8 +140,8 @@ base::Result<uint64_t> export_changed(client::Client& client, const model::Metad
     if (respgate::is_presence_key(row.key)) return base::ok();
     if (!changed(at) && !trees.contains(respgate::tree_of_stored(row.key, row.value))) return base::ok();
     std::string line;
-    client::write_entry(client::Format::jsonl, row.key, row.value, &line, model::dimensions(map.keyspace),
-                        row.expires_ms.value_or(0));
+    const auto [point, name] = model::split_point_key(model::dimensions(map.keyspace), row.key);
+    partc::write_json_line(name, point, row.value, row.expires_ms.value_or(0), false, &line);
     records++;
     return write(std::exchange(bytes, bytes + line.size()), line);
   };

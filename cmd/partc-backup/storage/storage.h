@@ -14,9 +14,9 @@
 #include <string_view>
 #include <vector>
 
-#include "lib/control/changes/local_files.h"
 #include "lib/common/base/result.h"
 #include "lib/common/base/time.h"
+#include "lib/control/changes/local_files.h"
 
 namespace cantle::io {
 class Loop;

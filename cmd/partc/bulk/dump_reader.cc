@@ -7,14 +7,14 @@
 #include <optional>
 #include <utility>
 
-#include "lib/control/changes/feed.h"
-#include "lib/control/changes/logic/positions.h"
-#include "lib/control/changes/page_spool.h"
 #include "cmd/partc/bulk/logic/dump_plan.h"
-#include "lib/control/partc/tool.h"
 #include "lib/client/scanned_table.h"
 #include "lib/common/model/expiry.h"
 #include "lib/common/model/scan_filter.h"
+#include "lib/control/changes/feed.h"
+#include "lib/control/changes/logic/positions.h"
+#include "lib/control/changes/page_spool.h"
+#include "lib/control/partc/tool.h"
 
 namespace cantle::partc {
 namespace {

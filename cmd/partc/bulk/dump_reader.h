@@ -15,8 +15,8 @@
 #include <memory>
 #include <string>
 
-#include "lib/control/partc/pages.h"
 #include "lib/common/model/messages/mark_messages.h"
+#include "lib/control/partc/pages.h"
 
 namespace cantle::partc {
 

@@ -11,11 +11,11 @@
 #include "lib/common/base/check.h"
 #include "lib/common/base/printable.h"
 #include "lib/common/base/utf8.h"
-#include "lib/common/daemon/json.h"
 #include "lib/common/daemon/tsv.h"
 #include "lib/common/model/expiry.h"
 #include "lib/common/model/far_expiry.h"
 #include "lib/common/model/space/point.h"
+#include "lib/control/partc/json_line.h"
 
 namespace cantle::client {
 
@@ -42,7 +42,7 @@ std::optional<uint64_t> Entry::expiry(uint64_t now_ms) const {
 
 void Parser::feed(std::string_view bytes) {
   while (!bytes.empty() && !error_) {
-    const size_t newline = options_.cr_ends_lines && !options_.crlf ? bytes.find_first_of("\r\n") : bytes.find('\n');
+    const size_t newline = options_.cr_ends_lines ? bytes.find_first_of("\r\n") : bytes.find('\n');
     const auto head = bytes.substr(0, newline);
     if (!too_long_ && part_.size() + head.size() > kLineMax) {
       too_long_ = true;
@@ -267,27 +267,11 @@ base::Result<std::unique_ptr<Parser>> make_parser(Format format, const ParserOpt
   return base::fail(base::Code::usage, "unknown format");
 }
 
-namespace {
-
-void write_json(std::string_view key, const model::Point& point, std::string_view value,
-                std::optional<uint64_t> expires_ms, bool null_expiry, std::string* out) {
-  daemon::Json j;
-  j.object().bytes("key", key);
-  if (!point.empty()) j.key("point").array().raw(model::format_point(point)).end();
-  j.bytes("value", value);
-  if (expires_ms || null_expiry) j.key("expires_ms").raw(expires_ms ? std::to_string(*expires_ms) : "null");
-  j.end();
-  *out += j.str();
-  *out += '\n';
-}
-
-}  // namespace
-
 void write_entry(Format format, std::string_view key, std::string_view value, std::string* out, size_t dimensions,
                  std::optional<uint64_t> expires_ms, bool null_expiry) {
   const auto [point, name] = model::split_point_key(dimensions, key);
   switch (format) {
-    case Format::jsonl: write_json(name, point, value, expires_ms, null_expiry, out); return;
+    case Format::jsonl: partc::write_json_line(name, point, value, expires_ms, null_expiry, out); return;
     case Format::tsv:
       *out += daemon::escape_tsv(name);
       if (!point.empty()) out->append("\t").append(model::format_point(point));

@@ -3,9 +3,9 @@
 #include <algorithm>
 
 #include "cmd/partc/redis/tree_walk.h"
-#include "lib/control/partc/tool.h"
 #include "lib/common/base/bytes.h"
 #include "lib/common/daemon/memory_check.h"
+#include "lib/control/partc/tool.h"
 #include "lib/redis/field_ttls.h"
 #include "lib/redis/head.h"
 #include "lib/redis/keys.h"

@@ -3,8 +3,8 @@
 
 #include <map>
 
-#include "lib/control/partc/pages.h"
 #include "lib/control/copy/redis_table.h"
+#include "lib/control/partc/pages.h"
 #include "lib/redis/page_records.h"
 
 namespace cantle::partc {

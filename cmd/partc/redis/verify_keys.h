@@ -1,8 +1,8 @@
 // Checks the Redis keys of a live table.
 #pragma once
 
-#include "lib/control/partc/key_audit.h"
 #include "lib/control/copy/redis_table.h"
+#include "lib/control/partc/key_audit.h"
 
 namespace cantle::partc {
 

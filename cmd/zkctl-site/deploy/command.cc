@@ -16,6 +16,7 @@
 #include "cmd/zkctl-site/setup/host_files.h"
 #include "lib/common/base/bytes.h"
 #include "lib/common/base/printable.h"
+#include "lib/common/daemon/cli/deferred.h"
 #include "lib/common/daemon/duration.h"
 #include "lib/common/daemon/interrupt.h"
 #include "lib/common/daemon/text_input.h"
@@ -258,7 +259,7 @@ base::Result<std::string> lease_owner(const Site& site) {
 
 }  // namespace
 
-base::Result<int> run_deploy(zkctl::Tool& tool, const DeployFlags& flags) {
+base::Result<int> run_deploy(const daemon::GlobalFlags& global, const DeployFlags& flags) {
   TRY_ASSIGN(const auto timeout, daemon::parse_duration(flags.timeout));
   if (timeout < std::chrono::seconds(1)) return base::fail(base::Code::usage, "--timeout must be at least 1s");
   const Site site(flags.directory);
@@ -267,14 +268,12 @@ base::Result<int> run_deploy(zkctl::Tool& tool, const DeployFlags& flags) {
   else if (!site.has("plan"))
     return base::fail(base::Code::not_found, site.path("plan") + " does not exist; create the site with zkctl setup");
   TRY_ASSIGN(const auto lock, site.lock());
-  std::error_code error;
-  const auto program = std::filesystem::read_symlink("/proc/self/exe", error);
-  if (error) return base::fail(base::errno_error("cannot read /proc/self/exe", error.value()));
+  TRY_ASSIGN(const auto program, cli::sibling_program("zkctl"));
   TRY_ASSIGN(const auto owner, lease_owner(site));
   const Remote remote{program, site.path("admin.conf"), flags.ssh_options, timeout, owner};
   if (!flags.recover_from.empty()) TRY(zkctl::setup::recover_site(site, remote, flags.recover_from));
   TRY(zkctl::setup::relocate(site));
-  return Deployment(tool.format(), flags, site, remote).run();
+  return Deployment(global.format, flags, site, remote).run();
 }
 
 }  // namespace cantle::deploy

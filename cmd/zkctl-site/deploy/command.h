@@ -4,20 +4,10 @@
 // (logic/checks.h), derives the remaining steps (logic/steps.h) and performs them (executor.h).
 #pragma once
 
-#include <string>
-#include <vector>
-
-#include "cmd/zkctl/tool.h"
+#include "lib/control/zkctl/command_line.h"
 
 namespace cantle::deploy {
 
-struct DeployFlags {
-  std::string directory, package;
-  std::vector<std::string> ssh_options;
-  std::string timeout = "10m";
-  bool dry_run = false, allow_downtime = false, force = false, accept_loss = false, plaintext_zookeeper = false;
-  std::string skip, reset_zookeeper, recover_from;  // hosts
-};
-base::Result<int> run_deploy(zkctl::Tool& tool, const DeployFlags& flags);
+base::Result<int> run_deploy(const daemon::GlobalFlags& global, const DeployFlags& flags);
 
 }  // namespace cantle::deploy

@@ -7,13 +7,13 @@
 #include <cstdio>
 #include <thread>
 
-#include "lib/control/model/site_record.h"
 #include "cmd/zkctl-site/setup/ensemble.h"
 #include "cmd/zkctl-site/setup/host_files.h"
 #include "cmd/zkctl-site/setup/rotation.h"
 #include "lib/common/base/check.h"
 #include "lib/common/daemon/exit.h"
 #include "lib/common/daemon/json.h"
+#include "lib/control/model/site_record.h"
 
 namespace cantle::deploy {
 namespace {

@@ -12,7 +12,6 @@
 
 #include "cmd/zkctl-site/setup/ensemble.h"
 #include "cmd/zkctl-site/setup/instances.h"
-#include "cmd/zkctl/tool.h"
 #include "lib/common/base/printable.h"
 #include "lib/common/base/text.h"
 #include "lib/common/coord/zookeeper/zk_hosts.h"
@@ -20,6 +19,7 @@
 #include "lib/common/daemon/config_syntax.h"
 #include "lib/common/io/address.h"
 #include "lib/common/io/tls.h"
+#include "lib/control/zkctl/command_line.h"
 
 namespace cantle::deploy {
 namespace {

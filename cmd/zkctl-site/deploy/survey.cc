@@ -8,13 +8,13 @@
 #include <cstdlib>
 #include <utility>
 
-#include "lib/control/model/site_record.h"
 #include "cmd/zkctl-site/deploy/logic/storage.h"
 #include "cmd/zkctl-site/setup/ensemble.h"
 #include "cmd/zkctl-site/setup/instances.h"
 #include "lib/common/base/bytes.h"
 #include "lib/common/daemon/text_input.h"
 #include "lib/common/model/series.h"
+#include "lib/control/model/site_record.h"
 
 namespace cantle::deploy {
 namespace {

@@ -22,8 +22,8 @@ base::Result<base::Duration> validity_of(const CertFlags& flags, const std::stri
 // Prints each certificate as soon as it is written, so that a later failure hides nothing.
 class CertificatePrinter {
  public:
-  CertificatePrinter(Tool& tool, const CertificateDirectory& directory)
-      : directory_(directory), out_(tool.format(), {"name", "kind", "hosts", "expires", "certificate"}) {}
+  CertificatePrinter(const daemon::GlobalFlags& global, const CertificateDirectory& directory)
+      : directory_(directory), out_(global.format, {"name", "kind", "hosts", "expires", "certificate"}) {}
 
   void row(const CertificateInfo& info) {
     const auto hosts = absl::StrJoin(info.hosts, ",");
@@ -48,35 +48,35 @@ class CertificatePrinter {
 
 }  // namespace
 
-base::Result<int> cert_ca(Tool& tool, const CertFlags& flags) {
+base::Result<int> cert_ca(const daemon::GlobalFlags& global, const CertFlags& flags) {
   const CertificateDirectory directory(flags.directory);
   TRY_ASSIGN(const auto validity, validity_of(flags, kCaName));
-  TRY(directory.create_ca(tool.flags().cluster, validity));
-  TRY(CertificatePrinter(tool, directory).written(kCaName));
+  TRY(directory.create_ca(global.cluster, validity));
+  TRY(CertificatePrinter(global, directory).written(kCaName));
   return daemon::kExitDone;
 }
 
-base::Result<int> cert_issue(Tool& tool, const CertFlags& flags) {
+base::Result<int> cert_issue(const daemon::GlobalFlags& global, const CertFlags& flags) {
   const CertificateDirectory directory(flags.directory);
   TRY_ASSIGN(const auto validity, validity_of(flags, flags.name));
   TRY(directory.issue(flags.name, flags.hosts, validity));
-  TRY(CertificatePrinter(tool, directory).written(flags.name));
+  TRY(CertificatePrinter(global, directory).written(flags.name));
   return daemon::kExitDone;
 }
 
-base::Result<int> cert_renew(Tool& tool, const CertFlags& flags) {
+base::Result<int> cert_renew(const daemon::GlobalFlags& global, const CertFlags& flags) {
   const CertificateDirectory directory(flags.directory);
   auto names = flags.names;
   if (names.empty()) {
     TRY_ASSIGN(const auto within, daemon::parse_period("--within", flags.within));
-    const auto due = static_cast<int64_t>(tool.loop().wall_ms() / 1000) + within / std::chrono::seconds(1);
+    const auto due = static_cast<int64_t>(base::SystemClock().wall_ms() / 1000) + within / std::chrono::seconds(1);
     TRY(directory.inspect(kCaName));  // a wrong --dir must not look as if nothing were due
     TRY_ASSIGN(const auto all, directory.list());
     for (const auto& info : all)
       if (info.expires <= due) names.push_back(info.name);
   }
   std::stable_partition(names.begin(), names.end(), [](const std::string& name) { return name == kCaName; });
-  CertificatePrinter out(tool, directory);
+  CertificatePrinter out(global, directory);
   for (const auto& name : names) {
     TRY_ASSIGN(const auto validity, validity_of(flags, name));
     TRY(directory.renew(name, validity));
@@ -85,10 +85,10 @@ base::Result<int> cert_renew(Tool& tool, const CertFlags& flags) {
   return daemon::kExitDone;
 }
 
-base::Result<int> cert_list(Tool& tool, const CertFlags& flags) {
+base::Result<int> cert_list(const daemon::GlobalFlags& global, const CertFlags& flags) {
   const CertificateDirectory directory(flags.directory);
   TRY_ASSIGN(const auto all, directory.list());
-  CertificatePrinter out(tool, directory);
+  CertificatePrinter out(global, directory);
   for (const auto& info : all) out.row(info);
   return daemon::kExitDone;
 }

@@ -6,6 +6,7 @@
 #include <cctype>
 
 #include "lib/common/base/printable.h"
+#include "lib/control/zkctl/command_line.h"
 
 namespace cantle::zkctl::setup {
 namespace {

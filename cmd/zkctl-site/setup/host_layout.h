@@ -13,7 +13,7 @@
 namespace cantle::zkctl::setup {
 
 constexpr const char* kDefaultDisk = "/var/lib/cantle";
-constexpr size_t kHostServersMax = 32, kHostGatewaysMax = 16, kServerPorts = 64;
+constexpr size_t kServerPorts = 64;
 
 struct HostServer {
   size_t index = 0;

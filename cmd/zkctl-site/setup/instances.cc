@@ -6,9 +6,9 @@
 
 #include <cstdlib>
 
-#include "cmd/zkctl/tool.h"
 #include "lib/common/daemon/config_syntax.h"
 #include "lib/common/io/address.h"
+#include "lib/control/zkctl/command_line.h"
 
 namespace cantle::zkctl::setup {
 namespace {

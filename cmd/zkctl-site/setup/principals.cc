@@ -100,12 +100,6 @@ base::Status copy_client(const Site& site, const std::string& name, const std::s
 
 }  // namespace
 
-std::string random_secret(base::Random& random) {
-  std::string bytes;
-  while (bytes.size() < 32) base::put_u64_be(bytes, random.u64());
-  return base::to_hex(bytes);
-}
-
 base::Status update_host_roles(const Site& site, const Plan& before, const Plan& plan) {
   TRY_ASSIGN(auto roles, site.read(kRolesFile));
   append_once(roles, Plan::backup_role());

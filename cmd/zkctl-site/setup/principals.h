@@ -11,8 +11,6 @@
 
 namespace cantle::zkctl::setup {
 
-std::string random_secret(base::Random& random);
-
 // Grants the server role to the hosts that `plan` adds, and revokes it from those that it removes.
 base::Status update_host_roles(const Site& site, const Plan& before, const Plan& plan);
 base::Status add_admin_token(const Site& site, base::Random& random);

@@ -155,9 +155,9 @@ base::Status change_principals(const Site& site, base::Random& random, const Set
   return flags.finish_rotation.empty() ? base::ok() : finish_rotation(site, flags.finish_rotation);
 }
 
-base::Status change_site(Tool& tool, const Site& site, const SetupFlags& flags) {
+base::Status change_site(const daemon::GlobalFlags& global, const Site& site, const SetupFlags& flags) {
   TRY_ASSIGN(const auto before, site.has("plan") ? site.read_plan() : Plan());
-  TRY_ASSIGN(const auto plan, changed_plan(before, tool.flags(), flags));
+  TRY_ASSIGN(const auto plan, changed_plan(before, global, flags));
   if (!flags.app.empty()) TRY(validate_application(site, plan, flags));
   TRY(relocate(site));
   TRY_ASSIGN(const auto absolute, site.absolute_path());
@@ -166,34 +166,35 @@ base::Status change_site(Tool& tool, const Site& site, const SetupFlags& flags) 
 
   TRY(site.make_directory(""));
   TRY(site.make_directory("hosts"));
-  TRY(create_secrets(site, tool.random(), before, plan));
-  TRY(add_admin_token(site, tool.random()));
+  base::SystemRandom random;
+  TRY(create_secrets(site, random, before, plan));
+  TRY(add_admin_token(site, random));
   TRY(site.write("admin.conf", admin_config));
   TRY(commit_plan(site, before, plan));
-  TRY(change_principals(site, tool.random(), flags));
+  TRY(change_principals(site, random, flags));
   return write_derived_files(site, plan);
 }
 
 // What a failed command has changed can be undone too.
-base::Status change_with_undo(Tool& tool, const Site& site, const SetupFlags& flags) {
+base::Status change_with_undo(const daemon::GlobalFlags& global, const Site& site, const SetupFlags& flags) {
   TRY_ASSIGN(const auto snapshot, take_snapshot(site));
-  auto changed = change_site(tool, site, flags);
+  auto changed = change_site(global, site, flags);
   TRY(save_for_undo(site, snapshot));
   return changed;
 }
 
 }  // namespace
 
-base::Result<int> write_setup(Tool& tool, const SetupFlags& flags) {
+base::Result<int> write_setup(const daemon::GlobalFlags& global, const SetupFlags& flags) {
   if (flags.directory.empty()) return base::fail(base::Code::usage, "the directory name must not be empty");
   const Site site(flags.directory);
   TRY_ASSIGN(const auto lock, site.has("") ? site.lock() : std::shared_ptr<void>());
-  TRY(flags.undo ? undo(site) : change_with_undo(tool, site, flags));
+  TRY(flags.undo ? undo(site) : change_with_undo(global, site, flags));
   if (flags.undo) TRY(relocate(site));
   TRY_ASSIGN(const auto revisions, read_revisions(site));
   TRY(write_revisions(site, revisions));
   TRY_ASSIGN(const auto plan, site.read_plan());
-  daemon::Printer out(tool.format(), {"host", "directory", "units"});
+  daemon::Printer out(global.format, {"host", "directory", "units"});
   for (const auto& host : plan.current_hosts())
     out.row({host.address, site.path(Site::host_directory(host)), plan.units(host.number - 1)});
   return daemon::kExitDone;

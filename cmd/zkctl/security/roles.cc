@@ -4,7 +4,6 @@
 #include <filesystem>
 
 #include "cmd/zkctl/security/commands.h"
-#include "cmd/zkctl-site/setup/principals.h"
 #include "lib/common/daemon/access/access_control.h"
 #include "lib/common/daemon/access/roles_file.h"
 #include "lib/common/daemon/config_syntax.h"
@@ -59,7 +58,7 @@ base::Result<std::shared_ptr<DIR>> lock_roles_file(Tool& tool, const std::string
 base::Result<int> token_create(Tool& tool, const SecurityFlags& flags) {
   TRY(need_roles_file(flags));
   TRY_ASSIGN(const auto section, section_of(flags));
-  const auto token = "cantle_" + setup::random_secret(tool.random());
+  const auto token = "cantle_" + random_secret(tool.random());
   const auto hash = model::access::hash_token(token);
 
   TRY_ASSIGN(const auto lock, lock_roles_file(tool, flags.roles_file));

@@ -238,6 +238,9 @@ int run(CLI::App& app, int argc, char** argv, GlobalFlags& flags, const Body& bo
     if (option->get_default_str() == "{}") option->default_str("[]");  // an empty list, as CLI11 2.1 writes it
   const bool help = asks_for_help(app, arguments);
   if (help) show_inherited_options(app);
+  // Before the configuration is read, because a pipe can be read only once.
+  if (const auto started = cli::exec_subprogram(app, help ? "" : first_subcommand(app, arguments), argv); !started)
+    return refuse(started.error());
   for (auto* option : {app.get_help_ptr(), app.get_version_ptr()}) option->group("Output options");
   give_variables(app);
   app.allow_config_extras(CLI::config_extras_mode::error);

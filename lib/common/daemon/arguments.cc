@@ -212,6 +212,16 @@ bool asks_for_help(const CLI::App& app, const std::vector<std::string>& argument
   }
 }
 
+std::string first_subcommand(const CLI::App& app, const std::vector<std::string>& arguments) {
+  for (size_t i = 0; i < arguments.size(); ++i) {
+    if (arguments[i] == "--") continue;
+    if (!is_option_word(arguments[i])) return arguments[i];
+    const auto [option, value_at] = split_option(&app, arguments[i]);
+    if (option != nullptr && option->get_items_expected_min() > 0 && value_at == std::string::npos) ++i;
+  }
+  return "";
+}
+
 std::string in_own_unit(const CLI::Option& option, std::string value) {
   if (const auto unit = unit_of(option); unit != base::Duration::zero()) normalize_duration(value, unit);
   return value;

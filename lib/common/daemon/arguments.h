@@ -19,6 +19,8 @@ namespace cantle::daemon {
 
 // True if --help, --help-all, -h, --version or -V appears as an option, not as a value.
 bool asks_for_help(const CLI::App& app, const std::vector<std::string>& arguments);
+// The first argument that is neither a global option nor its value. Empty if there is none.
+std::string first_subcommand(const CLI::App& app, const std::vector<std::string>& arguments);
 
 // The value as the option stores it: "2s" is "2000" for --session-ms.
 std::string in_own_unit(const CLI::Option& option, std::string value);

@@ -56,6 +56,11 @@ std::vector<ConfigLine> read_settings(std::istream& input) {
   return std::move(*settings);
 }
 
+bool has_subcommand(CLI::App& app, const std::string& name) {
+  for (auto* sub : cli::add_remaining_subcommands(app)) add_value_filters(*sub);
+  return !app.get_subcommands([&](const CLI::App* sub) { return sub->get_name() == name; }).empty();
+}
+
 [[noreturn]] void refuse_setting(const ConfigLine& setting, const std::string& why) {
   throw CLI::ConfigError("line " + std::to_string(setting.line) + ": " + why);
 }
@@ -97,6 +102,10 @@ std::vector<CLI::ConfigItem> ConfigFile::from_config(std::istream& input) const 
     if (section == program_)
       setting.sections.erase(setting.sections.begin());
     else if (std::ranges::count(kPrograms, section) != 0)
+      continue;
+    // A subprogram does not know the program's other subcommands, so it cannot check their sections.
+    if (section == program_ && !setting.sections.empty() && cli::is_subprogram(app_) &&
+        !has_subcommand(app_, setting.sections.front()))
       continue;
     if (const auto* option = option_of(setting)) add_setting(section == program_ ? own : shared, *option, setting);
   }

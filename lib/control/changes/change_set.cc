@@ -1,6 +1,6 @@
 #include "lib/control/changes/change_set.h"
 
-#include "cmd/partc-backup/backup/files.h"
+#include "lib/control/changes/local_files.h"
 
 namespace cantle::backup {
 
@@ -52,11 +52,11 @@ base::Status ChangeSet::each_in_memory(const RecordSink& sink) const {
 
 base::Result<DataReader> ChangeSet::write_run(const Producer& records) const {
   const auto name = "a temporary file in " + directory_;
-  TRY_ASSIGN(const auto fd, open_scratch_file(directory_));
-  DataWriter out(file_writer(*fd, name));
+  TRY_ASSIGN(const auto fd, storage::open_scratch_file(directory_));
+  DataWriter out(storage::file_writer(*fd, name));
   TRY(records(std::bind_front(&DataWriter::add, &out)));
   TRY(out.flush());
-  return DataReader(name, file_reader(fd, name), out.written());
+  return DataReader(name, storage::file_reader(fd, name), out.written());
 }
 
 base::Result<std::vector<DataReader>> ChangeSet::files() const {

@@ -3,12 +3,13 @@
 // A reader or writer holds one block in memory. A copy of a reader continues from the same position.
 #pragma once
 
+#include <cstdint>
 #include <functional>
 #include <memory>
 #include <string>
 #include <string_view>
 
-#include "cmd/partc-backup/backup/manifest.h"
+#include "lib/common/base/result.h"
 #include "lib/common/model/record.h"
 #include "lib/control/copy/record_stream.h"
 
@@ -16,6 +17,12 @@ namespace cantle::backup {
 
 constexpr size_t kBlockTarget = size_t{256} << 10;
 constexpr size_t kBlockBytesMax = kBlockTarget + model::kValueMax + (size_t{64} << 10);
+
+struct DataSummary {
+  uint64_t bytes = 0;
+  uint32_t crc = 0;
+  friend bool operator==(const DataSummary&, const DataSummary&) = default;
+};
 
 // An incremental backup stores each record that compares unequal to its previous state. Only archives of push tables
 // store versions, because their changes arrive in any order.

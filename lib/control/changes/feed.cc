@@ -2,10 +2,10 @@
 
 #include <utility>
 
-#include "lib/control/changes/logic/positions.h"
 #include "lib/common/model/key_mapping.h"
 #include "lib/common/model/space/point.h"
 #include "lib/common/model/timeline.h"
+#include "lib/control/changes/logic/positions.h"
 #include "lib/control/copy/redis_table.h"
 #include "lib/redis/keys.h"
 

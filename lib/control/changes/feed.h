@@ -2,11 +2,11 @@
 // It omits the messages that Redis clients publish.
 #pragma once
 
-#include "lib/control/changes/change_set.h"
 #include "lib/client/client.h"
 #include "lib/client/watch/logic/cursor.h"
 #include "lib/client/watch/watch.h"
 #include "lib/common/model/messages/mark_messages.h"
+#include "lib/control/changes/change_set.h"
 
 namespace cantle::backup {
 

@@ -7,9 +7,9 @@
 #include <utility>
 #include <vector>
 
-#include "lib/control/changes/local_files.h"
 #include "lib/client/scan/logic/page_store.h"
 #include "lib/common/io/loop.h"
+#include "lib/control/changes/local_files.h"
 
 namespace cantle::backup {
 

@@ -3,8 +3,8 @@
 #include <map>
 #include <set>
 
-#include "lib/control/changes/local_files.h"
 #include "lib/common/base/bytes.h"
+#include "lib/control/changes/local_files.h"
 #include "lib/control/copy/redis_table.h"
 #include "lib/redis/head.h"
 #include "lib/redis/page_records.h"

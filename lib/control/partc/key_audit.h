@@ -8,8 +8,8 @@
 #include <string_view>
 #include <vector>
 
-#include "lib/control/changes/change_set.h"
 #include "lib/common/model/key_mapping.h"
+#include "lib/control/changes/change_set.h"
 #include "lib/redis/page.h"
 
 namespace cantle::partc {

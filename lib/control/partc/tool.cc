@@ -1,6 +1,7 @@
 #include "lib/control/partc/tool.h"
 
 #include <cstdio>
+#include <utility>
 
 #include "lib/common/base/printable.h"
 #include "lib/client/await.h"
@@ -167,6 +168,12 @@ void Tool::report(base::Code code, const std::string& text) const {
 }
 
 void warn(std::string_view text) { std::fprintf(stderr, "partc: %s\n", base::printable(text).c_str()); }
+
+void suggest_escaped(const Tool& tool, cli::KeyLook least) {
+  static bool printed = false;
+  if (cli::suspect_key().look >= least && !std::exchange(printed, true))
+    tool.report(base::Code::not_found, "warning: " + cli::escaped_hint(cli::suspect_key().text));
+}
 
 std::string size_text(double bytes) {
   const char* const units[] = {"B", "kB", "MB", "GB", "TB"};

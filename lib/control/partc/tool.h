@@ -7,10 +7,10 @@
 #include <string_view>
 #include <vector>
 
-#include "cmd/partc/formats/format.h"
 #include "lib/common/base/result.h"
 #include "lib/client/client.h"
 #include "lib/common/daemon/app.h"
+#include "lib/common/daemon/cli/escaped_keys.h"
 
 namespace cantle::client {
 class MdClient;
@@ -78,6 +78,8 @@ class Tool {
 base::Result<model::Level> parse_level(const std::string& word);
 // Reports a problem that does not end the command, as one printable line on stderr.
 void warn(std::string_view text);
+// Suggests --escaped, once per process, if some key argument has at least the look `least`.
+void suggest_escaped(const Tool& tool, cli::KeyLook least = cli::KeyLook::escaped_text);
 // "12.3 MB", "1.2 s": for people.
 std::string size_text(double bytes);
 std::string duration_text(base::Duration d);

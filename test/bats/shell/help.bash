@@ -1,5 +1,8 @@
 # Reads the programs' help.
 
+# Prints the programs that users run. The subcommands of partc-backup and zkctl-site belong to partc and zkctl.
+user_programs() { basename -a "$BATS_TEST_DIRNAME"/../../cmd/* | grep -vxE 'partc-backup|zkctl-site'; }
+
 # full_help PROGRAM [SUBCOMMAND...]: prints the help that describes every subcommand and flag.
 full_help() {
   if [ "$1" = cantle-local ]; then "$@" --help; else "$@" --help-all; fi

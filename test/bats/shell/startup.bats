@@ -20,7 +20,7 @@ allocations() {
 @test "partc and zkctl load few libraries, and take OpenSSL from the system" {
   local program
   needs_plain_build
-  for program in partc zkctl; do
+  for program in partc partc-backup zkctl zkctl-site; do
     run -0 ldd "$(command -v "$program")"
     assert_output --partial libssl.so
     refute_output --regexp 'libabsl|libstdc|tcmalloc'
@@ -46,6 +46,35 @@ allocations() {
   printf '[partc.load]\nwindow = 1_6\n' >"$CANTLE_CONFIG"
   run -64 partc get t k
   assert_output --partial 'is not an integer'
+}
+
+@test "a subprogram gets the global flags and the configuration, and uses its program's name" {
+  cd "$BATS_TEST_TMPDIR"
+  run -0 zkctl --cluster setup -ojson cert ca --dir certs
+  assert_output --regexp '^\{.*certs/ca.pem'
+  run -64 zkctl -c <(printf '[zkctl]\njson = true\n[zkctl.table.create]\nreplicas = 1\n') cert renew --within soon
+  assert_output --partial '"program":"zkctl"'
+  printf '[partc.load]\nwindow = 16\n[partc.restore]\nreplcas = 1\n' >"$CANTLE_CONFIG"
+  run -78 partc restore dir
+  assert_output --regexp '^partc: .*line 4: unknown setting replcas'
+  run -78 partc config
+  run -64 respgate -c /dev/null --table import export file
+  assert_output --partial 'respgate: --table applies only to run'
+}
+
+@test "a subprogram must be beside its program, but help and other subcommands work without it" {
+  cd "$BATS_TEST_TMPDIR"
+  cp "$CANTLE_BIN"/{partc,zkctl,respgate} .
+  run -1 ./partc backup t dir
+  assert_output --partial "cannot run $(pwd -P)/partc-backup, which backup needs"
+  run -1 ./zkctl cert list
+  assert_output --partial /zkctl-site
+  run -1 ./respgate export file
+  assert_output --partial /respgate-transfer
+  assert_equal "$(./partc help backup)" "$(partc backup --help)"
+  run -0 ./partc __complete mirror switch
+  assert_output --partial switchover
+  run -3 ./partc get backup k
 }
 
 @test "a mistaken subcommand gets the whole list, even if an argument names another" {

@@ -12,10 +12,10 @@
 
 #include <deque>
 
-#include "lib/control/partc/tool.h"
 #include "cmd/routegen/logic/watch.h"
 #include "lib/common/wire/map_sharing.h"
 #include "lib/control/cluster/rebalancer.h"
+#include "lib/control/partc/tool.h"
 #include "test/drill/runner.h"
 #include "test/sim/cluster.h"
 #include "test/sim/daemons.h"

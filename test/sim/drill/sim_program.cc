@@ -10,6 +10,7 @@
 // The Makefile renames each main(), and wraps the two system functions.
 extern "C" {
 int partc_main(int, char**);
+int partc_backup_main(int, char**);
 int zkctl_main(int, char**);
 int splitter_main(int, char**);
 int __real_clock_gettime(clockid_t, timespec*);
@@ -25,6 +26,14 @@ namespace {
 Process* system_process = nullptr;
 base::Random* system_random = nullptr;
 std::map<const Process*, SimProgram*> started_programs;
+
+// partc would execute partc-backup, which would replace the whole simulator.
+auto main_of(const std::vector<std::string>& arguments) {
+  if (arguments[0] != "partc") return arguments[0] == "zkctl" ? zkctl_main : splitter_main;
+  for (const char* name : {"backup", "restore", "archive", "mirror"})
+    if (arguments[1] == name) return partc_backup_main;
+  return partc_main;
+}
 
 void wait_for_turn(sem_t& turn) {
   while (sem_wait(&turn) != 0) continue;
@@ -71,8 +80,7 @@ void SimProgram::start(std::vector<std::string> words) {
     new_loop_context() = context();
     std::vector<char*> argv;
     for (auto& word : arguments) argv.push_back(word.data());
-    const auto entry = arguments[0] == "partc" ? partc_main : arguments[0] == "zkctl" ? zkctl_main : splitter_main;
-    returned_ = entry(static_cast<int>(argv.size()), argv.data());
+    returned_ = main_of(arguments)(static_cast<int>(argv.size()), argv.data());
     sem_post(&blocked_);
   }).detach();
 }

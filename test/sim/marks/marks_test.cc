@@ -7,11 +7,11 @@
 
 #include <deque>
 
-#include "lib/control/changes/logic/positions.h"
 #include "lib/client/watch/logic/watcher.h"
 #include "lib/common/model/fence.h"
 #include "lib/common/model/key_mapping.h"
 #include "lib/common/rpc/peer.h"
+#include "lib/control/changes/logic/positions.h"
 #include "test/sim/marks/bank.h"
 #include "test/sim/rpc.h"
 

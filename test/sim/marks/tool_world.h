@@ -10,8 +10,8 @@
 #include <exception>
 #include <filesystem>
 
-#include "lib/control/partc/tool.h"
 #include "lib/common/base/check.h"
+#include "lib/control/partc/tool.h"
 #include "test/sim/io/context.h"
 #include "test/sim/marks/bank_cluster.h"
 

@@ -3,6 +3,7 @@
 #include <deque>
 #include <random>
 
+#include "cmd/partc-backup/backup/manifest.h"
 #include "lib/control/changes/chain.h"
 
 namespace cantle::backup {

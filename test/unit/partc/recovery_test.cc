@@ -4,7 +4,6 @@
 #include <random>
 
 #include "cmd/partc-backup/archive/archive.h"
-#include "lib/control/changes/change_set.h"
 #include "cmd/partc-backup/backup/segment.h"
 #include "cmd/partc-backup/backup/time_text.h"
 #include "cmd/partc-backup/mirror/state.h"
@@ -13,6 +12,7 @@
 #include "lib/common/model/fence.h"
 #include "lib/common/model/messages/mark_lapse.h"
 #include "lib/common/model/restore_marker.h"
+#include "lib/control/changes/change_set.h"
 
 namespace cantle::backup {
 namespace {

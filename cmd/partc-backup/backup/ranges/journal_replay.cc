@@ -1,8 +1,8 @@
 #include "cmd/partc-backup/backup/ranges/journal_replay.h"
 
 #include "cmd/partc-backup/backup/logic/changed_keys.h"
-#include "lib/control/changes/logic/positions.h"
 #include "lib/common/io/loop.h"
+#include "lib/control/changes/logic/positions.h"
 
 namespace cantle::backup {
 

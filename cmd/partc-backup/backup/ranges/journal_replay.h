@@ -4,8 +4,8 @@
 // it finishes however fast the table is written, as long as the journals keep the changes.
 #pragma once
 
-#include "lib/control/changes/feed.h"
 #include "cmd/partc-backup/storage/storage.h"
+#include "lib/control/changes/feed.h"
 
 namespace cantle::backup {
 

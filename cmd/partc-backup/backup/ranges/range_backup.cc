@@ -2,7 +2,6 @@
 
 #include <utility>
 
-#include "lib/control/changes/logic/positions.h"
 #include "cmd/partc-backup/backup/ranges/journal_replay.h"
 #include "cmd/partc-backup/backup/ranges/push_positions.h"
 #include "cmd/partc-backup/backup/ranges/range_check.h"
@@ -10,6 +9,7 @@
 #include "lib/client/marker.h"
 #include "lib/common/coord/layout.h"
 #include "lib/common/io/loop.h"
+#include "lib/control/changes/logic/positions.h"
 
 namespace cantle::backup {
 namespace {

@@ -8,12 +8,12 @@
 // The unread keys are read before the changed ones, so a run that resumes gets further however much has changed.
 #pragma once
 
-#include "lib/control/changes/change_set.h"
 #include "cmd/partc-backup/backup/directory.h"
 #include "cmd/partc-backup/backup/logic/changed_keys.h"
 #include "cmd/partc-backup/backup/meter.h"
 #include "cmd/partc-backup/backup/ranges/range_writer.h"
 #include "cmd/partc-backup/backup/table_reader.h"
+#include "lib/control/changes/change_set.h"
 #include "lib/control/partc/tool.h"
 
 namespace cantle::backup {

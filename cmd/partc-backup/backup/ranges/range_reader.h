@@ -1,8 +1,9 @@
 // Reads backups of format 2. Only the files of one range are open, or staged, at a time.
 #pragma once
 
-#include "lib/control/changes/chain.h"
+#include "cmd/partc-backup/backup/manifest.h"
 #include "cmd/partc-backup/storage/storage.h"
+#include "lib/control/changes/chain.h"
 
 namespace cantle::backup {
 

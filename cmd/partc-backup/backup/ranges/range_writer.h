@@ -9,6 +9,7 @@
 //   * It stages the files of one range, about three times the range size at most, and one new file.
 #pragma once
 
+#include "cmd/partc-backup/backup/manifest.h"
 #include "cmd/partc-backup/backup/ranges/range_reader.h"
 
 namespace cantle::backup {

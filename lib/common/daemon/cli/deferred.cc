@@ -1,9 +1,14 @@
 #include "lib/common/daemon/cli/deferred.h"
 
 #include <absl/strings/str_split.h>
+#include <sys/prctl.h>
+#include <unistd.h>
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
+#include <cerrno>
+#include <cstring>
+#include <filesystem>
 #include <utility>
 
 namespace cantle::cli {
@@ -17,6 +22,9 @@ struct Deferred {
 struct DeferringApp final : CLI::App {
   using CLI::App::App;
   std::vector<Deferred> deferred;
+  std::vector<std::string> delegated;
+  std::string subprogram;    // runs the delegated subcommands
+  std::string main_program;  // empty unless this is a subprogram
 };
 
 // Runs the wanted declarations that have not run yet. Returns whether there was one.
@@ -42,6 +50,41 @@ bool may_list_subcommands(const std::string& word) {
 void defer(CLI::App& app, std::string_view names, std::function<void()> add) {
   dynamic_cast<DeferringApp&>(app).deferred.push_back(
       {absl::StrSplit(std::string(names), ' ', absl::SkipEmpty()), std::move(add)});
+}
+
+void delegate(CLI::App& app, std::string_view names, std::string_view subprogram) {
+  auto& root = dynamic_cast<DeferringApp&>(app);
+  root.delegated = absl::StrSplit(std::string(names), ' ');
+  root.subprogram = subprogram;
+}
+
+void act_as(CLI::App& app, std::string_view program, char** argv) {
+  auto& name = dynamic_cast<DeferringApp&>(app).main_program = program;
+  if (argv[0] != nullptr && std::filesystem::path(argv[0]).filename().string().starts_with(name + "-"))
+    argv[0] = name.data();
+  ::prctl(PR_SET_NAME, name.c_str());
+}
+
+bool is_subprogram(const CLI::App& app) {
+  const auto* root = dynamic_cast<const DeferringApp*>(&app);
+  return root != nullptr && !root->main_program.empty();
+}
+
+base::Status exec_subprogram(const CLI::App& app, const std::string& subcommand, char** argv) {
+  const auto* root = dynamic_cast<const DeferringApp*>(&app);
+  if (root == nullptr || !std::ranges::contains(root->delegated, subcommand)) return base::ok();
+  TRY_ASSIGN(const auto path, sibling_program(root->subprogram));
+  ::execv(path.c_str(), argv);
+  const std::string reason = std::strerror(errno);
+  return base::fail(base::Code::io_error, "cannot run " + path + ", which " + subcommand + " needs: " + reason +
+                                              "; install all of cantle's programs in one directory, or run make");
+}
+
+base::Result<std::string> sibling_program(std::string_view name) {
+  std::error_code error;
+  auto path = std::filesystem::read_symlink("/proc/self/exe", error);
+  if (error) return base::fail(base::errno_error("cannot read /proc/self/exe", error.value()));
+  return path.replace_filename(name).string();
 }
 
 std::unique_ptr<CLI::App> make_deferring_app(std::string_view description) {
