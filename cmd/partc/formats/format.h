@@ -120,8 +120,8 @@ constexpr const char* kNotUtf8 = "not valid UTF-8; name the encoding, for exampl
 class Parser {
  public:
   virtual ~Parser() = default;
-  // Lines end in LF or CRLF. After this call they may also end in CR.
-  void allow_cr_line_endings() { options_.cr_ends_lines = true; }
+  // Lines end in LF or CRLF. After this call they may also end in CR, except with --crlf.
+  void allow_cr_line_endings() { options_.cr_ends_lines = !options_.crlf; }
   virtual void feed(std::string_view bytes);
   virtual void finish();  // the end of the input; nothing may be fed after it
   virtual const std::optional<base::Error>& error() const { return error_; }

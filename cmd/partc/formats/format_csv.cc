@@ -37,8 +37,7 @@ class DelimitedParser final : public Parser {
 
   void line(std::string_view text, std::string_view ending) override {
     // With CRLF rows, MySQL escapes a CR in a value, but not an LF.
-    const auto backslashes = [&] { return text.size() - (text.find_last_not_of('\\') + 1); };
-    if (options().crlf && ending == "\n" && backslashes() % 2 == 0) return take_text(std::string(text) + '\\', ending);
+    if (options().crlf && ending == "\n" && !ends_in_escape(text)) return take_text(std::string(text) + '\\', ending);
     for (size_t cr = 0; (cr = text.find('\r')) != std::string_view::npos && cr_ends_rows();) {
       take_text(text.substr(0, cr), "\r");
       if (error()) return;

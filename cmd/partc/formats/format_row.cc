@@ -106,7 +106,7 @@ base::Result<bool> RowSplitter::take_escaped(std::string_view& line, std::string
   while (true) {
     auto piece = line.substr(0, line.find(last));
     line.remove_prefix(piece.size());
-    const bool escaped = (piece.size() - (piece.find_last_not_of('\\') + 1)) % 2 != 0;
+    const bool escaped = ends_in_escape(piece);
     if (escaped) piece.remove_suffix(1);
     if (!unescape_tsv(piece, &text_)) return base::fail(base::Code::invalid, kBadEscape);
     in_field_ = line.empty() && (escaped || enclosed_);

@@ -19,6 +19,11 @@ constexpr bool has_backslashes(std::optional<Escapes> escapes) {
   return escapes == Escapes::backslash || escapes == Escapes::both;
 }
 
+// Whether the text ends in an odd number of backslashes, the last of which escapes what follows.
+constexpr bool ends_in_escape(std::string_view text) {
+  return (text.size() - (text.find_last_not_of('\\') + 1)) % 2 != 0;
+}
+
 // What MySQL, PostgreSQL and daemon::escape_tsv() write after a backslash, apart from a delimiter, quote or newline.
 // 0xef starts a full-width sign or a byte order mark.
 constexpr std::string_view kEscapeLetters = "0tnrbfv\r\\=+-@\xef";
