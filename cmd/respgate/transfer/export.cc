@@ -37,7 +37,7 @@ class Exporter {
       rdb::put_tag(out_, rdb::Tag::function);
       rdb::put_text(out_, code);
     }
-    TRY(take_snapshot(gateway_, reporter_));
+    TRY(take_snapshot(gateway_));
     for (unsigned db = 0; db < kDatabases; ++db) {
       auto status = gateway_.select(db);
       if (status) status = write_database(db);

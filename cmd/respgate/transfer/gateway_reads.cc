@@ -84,13 +84,9 @@ base::Result<std::vector<std::string>> read_libraries(RedisClient& gateway) {
   return codes;
 }
 
-base::Status take_snapshot(RedisClient& gateway, Reporter& reporter) {
-  const Args command{"dumpsnapshot"};
-  TRY_ASSIGN(const auto replies, gateway.pipeline({&command, 1}));
-  gateway.has_snapshot = !is_error(replies[0], "ERR unknown command");
-  if (gateway.has_snapshot) return gateway.check(replies[0]);
-  reporter.problem(base::Code::invalid,
-                   "warning: this gateway reads each key at its own time; upgrade it to 1.0, or stop the writers");
+base::Status take_snapshot(RedisClient& gateway) {
+  TRY(gateway.call({"dumpsnapshot"}));
+  gateway.has_snapshot = true;
   return base::ok();
 }
 

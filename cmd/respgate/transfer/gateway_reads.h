@@ -10,7 +10,6 @@
 
 #include "cmd/respgate/rdb/item.h"
 #include "cmd/respgate/transfer/redis_client.h"
-#include "cmd/respgate/transfer/reporter.h"
 #include "cmd/respgate/transfer/transfer.h"
 
 namespace cantle::respgate::transfer {
@@ -20,8 +19,7 @@ constexpr size_t kBatchKeys = 256;
 base::Result<std::unique_ptr<RedisClient>> connect_gateway(const daemon::GlobalFlags& global, const Flags& flags);
 base::Result<std::vector<std::string>> read_libraries(RedisClient& gateway);  // the code of each
 // Makes SCAN and read_values() show the current instant from now on. The connection then takes no other commands.
-// Warns if the gateway is too old for that.
-base::Status take_snapshot(RedisClient& gateway, Reporter& reporter);
+base::Status take_snapshot(RedisClient& gateway);
 std::unexpected<base::Error> unexpected_reply(const RedisClient& gateway, const std::string& command);
 
 struct ValueReceiver {

@@ -204,7 +204,7 @@ class Importer {
     };
     auto comparer = comparer_for(done);
     TRY_ASSIGN(const auto loaded, read_libraries(*gateway_));
-    if (flags_.compare_only) TRY(take_snapshot(*gateway_, reporter_));
+    if (flags_.compare_only) TRY(take_snapshot(*gateway_));
     TRY(pass("comparing", [&](rdb::RecordReader& file) {
       const auto& record = file.record();
       if (record.kind == RecordKind::key) return comparer.compare(file);

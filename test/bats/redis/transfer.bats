@@ -319,7 +319,7 @@ has_keys() { [ "$(cli dbsize)" -gt 0 ]; }
   cli setrange big 5000000 x
   cli get big >before
   cli -n 1 mset todo:1 a todo:2 b
-  resp_python resp/export_race.py "$CANTLE_RESP" 2 new.rdb
+  resp_python resp/export_race.py "$CANTLE_RESP" 2 export new.rdb
   assert_equal "$(cli -n 1 keys '*' | sort | xargs)" 'done:1 done:2'
   redis_up new
   cmp before <(redis-cli -s new.sock get big)
@@ -329,16 +329,14 @@ has_keys() { [ "$(cli dbsize)" -gt 0 ]; }
 }
 
 # bats test_tags=full
-@test "through a gateway without snapshots, an export reads a changed key again, and fails if it keeps changing" {
+@test "an import reads an existing key again if it changes, and fails if it keeps changing" {
   cli setrange big 5000000 x
-  run -0 resp_python resp/export_race.py "$CANTLE_RESP" 2 new.rdb old
-  assert_output --partial 'reads each key at its own time'
-  redis_up new
-  cmp <(cli get big) <(redis-cli -s new.sock get big)
-  cp new.rdb before.rdb
-  run -4 resp_python resp/export_race.py "$CANTLE_RESP" 1000 new.rdb old
-  assert_output --regexp "key 'big'.*keeps changing.*new.rdb was not written"
-  cmp before.rdb new.rdb
+  cli setrange big 0 0 # the proxy's last change
+  respgate export new.rdb
+  cli setrange big 0 x
+  resp_python resp/export_race.py "$CANTLE_RESP" 2 import new.rdb
+  run -4 resp_python resp/export_race.py "$CANTLE_RESP" 1000 import new.rdb
+  assert_output --regexp "key 'big'.*keeps changing.*nothing was written"
 }
 
 # bats test_tags=full
