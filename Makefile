@@ -97,10 +97,6 @@ ALONE += $(wildcard test/sim/resp/*.cc)
 ALONE += lib/control/cluster/op_driver.cc
 # partc and partd need nothing else from its group.
 ALONE += lib/control/task/child.cc
-# The assembler embeds the script, so neither the compiler's dependencies nor its cache see it.
-ALONE += cmd/zkctl-site/deploy/host_script.cc
-$(call obj,cmd/zkctl-site/deploy/host_script.cc): cmd/zkctl-site/deploy/host_script.sh cmd/zkctl-site/setup/zoo.sh etc/prometheus/alerts.yml
-$(call obj,cmd/zkctl-site/deploy/host_script.cc): private CCACHE :=
 GROUPED := $(sort $(filter-out test/fuzz/% test/tools/% test/bench/interfaces/% lib/api/python/%,$(wildcard $(foreach d,lib cmd test,$(d)/*/*.cc $(d)/*/*/*.cc $(d)/*/*/*/*.cc $(d)/*/*/*/*/*.cc))))
 UNITY_DIR := build/unity$(UNITY)
 $(UNITY_DIR)/units.mk: $(GROUPED) $(sort $(dir $(GROUPED))) .build/unity.awk .build/groups Makefile
