@@ -7,7 +7,8 @@
 #include <string_view>
 #include <vector>
 
-#include "cmd/partc/tool.h"
+#include "cmd/partc/formats/format.h"
+#include "lib/control/partc/tool.h"
 
 namespace cantle::partc {
 

@@ -3,7 +3,8 @@
 #include <deque>
 #include <random>
 
-#include "cmd/partc/backup/chain.h"
+#include "cmd/partc-backup/backup/manifest.h"
+#include "lib/control/changes/chain.h"
 
 namespace cantle::backup {
 namespace {

@@ -3,16 +3,16 @@
 
 #include <random>
 
-#include "cmd/partc/archive/archive.h"
-#include "cmd/partc/backup/change_set.h"
-#include "cmd/partc/backup/segment.h"
-#include "cmd/partc/backup/time_text.h"
-#include "cmd/partc/mirror/state.h"
+#include "cmd/partc-backup/archive/archive.h"
+#include "cmd/partc-backup/backup/segment.h"
+#include "cmd/partc-backup/backup/time_text.h"
+#include "cmd/partc-backup/mirror/state.h"
 #include "cmd/partd/marks/logic/hold.h"
 #include "cmd/partd/marks/logic/taker.h"
 #include "lib/common/model/fence.h"
 #include "lib/common/model/messages/mark_lapse.h"
 #include "lib/common/model/restore_marker.h"
+#include "lib/control/changes/change_set.h"
 
 namespace cantle::backup {
 namespace {
