@@ -40,8 +40,11 @@ CLANG_FLAGS = $(STANDARD) $(WITHOUT_PCH) --gcc-install-dir=$(dir $(shell $(CXX) 
 VERSION := $(shell sed -n 's/.*define CANTLE_VERSION "\(.*\)"/\1/p' lib/common/base/version.h)
 # Stack traces always have function names. Line numbers add about 3% to the compile time.
 LINE_INFO ?= $(if $(SAN),-g1)
-# Out-of-order processors gain little from the last scheduling pass, which takes 2.5% of the compile time.
-OPT := $(if $(DEBUG),-O0,$(if $(SAN)$(TESTING),-Og,-O2 -fno-schedule-insns2) $(LINE_INFO))
+# Code on the data path, other code that runs often, and the rest; see "optimisation" below. Out-of-order processors gain
+# little from the last scheduling pass, which takes 2.5% of the compile time.
+OPT_FULL := $(if $(DEBUG),-O0,$(if $(SAN)$(TESTING),-Og,-O2 -fno-schedule-insns2))
+OPT_LIGHT := $(if $(DEBUG),-O0,$(if $(SAN),-Og,-O1) -Wno-maybe-uninitialized)
+OPT_LEAST := $(if $(DEBUG),-O0,-Og -Wno-maybe-uninitialized)
 CXXFLAGS := $(STANDARD) -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wno-sign-conversion $(if $(WERROR),-Werror) \
   -Wno-subobject-linkage -pipe -fno-omit-frame-pointer -fstack-protector-strong -pthread -fPIC -fno-semantic-interposition \
   -ffunction-sections
@@ -73,50 +76,46 @@ endif
 
 # --- what there is -----------------------------------------------------------------------------
 # A module is a folder of lib/common, or another folder of lib. Each module, and each program without its main(), has
-# one archive of hot code and one of cold code.
-# test/lint/layers.sh says which may use which.
+# one archive. test/lint/layers.sh says which may use which.
 MODULES := $(filter-out lib/api lib/common lib/design,$(patsubst %/,%,$(sort $(wildcard lib/*/ lib/common/*/))))
 BINARIES := $(notdir $(patsubst %/,%,$(dir $(wildcard cmd/*/main.cc)))) respgate-transfer
 # partc, zkctl and respgate execute these for some of their subcommands.
 SUBPROGRAMS := partc-backup zkctl-site respgate-transfer
-archive = $(foreach d,$(1),$(B)/obj/$(d).a $(B)/obj/$(d).cold.a)
+archive = $(1:%=$(B)/obj/%.a)
 ALL_ARCHIVES := $(call archive,$(MODULES))
 obj = $(patsubst %.cc,$(B)/obj/%.o,$(1))
-MAINS := $(call obj,$(wildcard cmd/*/main.cc cmd/*/*/main.cc))
 
-# The sources of a module are compiled in groups (.build/groups). The files in ALONE are not: another program
-# links or replaces them, or they would make partc load libsystemd, or a private name collides with a name in a header,
-# or they include liburing, whose macros have common names.
-UNITY ?= 32
-ALONE := lib/common/coord/open.cc lib/common/daemon/supervisor.cc lib/common/daemon/sockets.cc lib/common/daemon/await_addresses.cc lib/common/io/address.cc lib/common/io/certificate.cc lib/common/io/fiber.cc lib/common/io/resolver.cc lib/common/io/task.cc lib/common/io/tls.cc test/bench/bench.cc test/bench/local_cluster.cc lib/store/disk/live_page.cc lib/store/index/lmdb/read_ring.cc lib/common/wire/block.cc test/sim/metadata/metadata_aging_test.cc test/sim/metadata/metadata_scenarios_test.cc test/sim/metadata/metadata_test.cc test/sim/metadata/metadata_world.cc test/unit/partc/write_queue_test.cc
-# The drill changes with every new operator action, and is quicker to rebuild alone.
-ALONE += $(wildcard test/sim/drill/*.cc)
-# So is the simulation of respgate, which depends on most of its headers.
-ALONE += $(wildcard test/sim/resp/*.cc)
-# Its private kMapTimeout collides with the one in client.h.
-ALONE += lib/control/cluster/op_driver.cc
-# partc and partd need nothing else from its group.
-ALONE += lib/control/task/child.cc
-GROUPED := $(sort $(filter-out test/fuzz/% test/tools/% test/bench/interfaces/% lib/api/python/%,$(wildcard $(foreach d,lib cmd test,$(d)/*/*.cc $(d)/*/*/*.cc $(d)/*/*/*/*.cc $(d)/*/*/*/*/*.cc))))
+# The sources of a module are compiled in groups (.build/groups). The files in ALONE are not, because a private name
+# collides with a name in another file's header, or they include liburing, whose macros have common names.
+UNITY ?= 64
+ALONE := lib/common/wire/block.cc lib/control/cluster/op_driver.cc lib/store/disk/live_page.cc \
+  lib/store/index/lmdb/read_ring.cc test/unit/partc/write_queue_test.cc \
+  $(patsubst %,test/sim/metadata/metadata_%.cc,aging_test scenarios_test test world)
+GROUPED := $(sort $(filter-out test/fuzz/% test/tools/% test/bench/interfaces/% lib/api/python/%, \
+  $(shell find lib cmd test -mindepth 2 -name '*.cc')))
 UNITY_DIR := build/unity$(UNITY)
 $(UNITY_DIR)/units.mk: $(GROUPED) $(sort $(dir $(GROUPED))) .build/unity.awk .build/groups Makefile
 	@mkdir -p $(@D)
 	@awk -v out=$(@D) -v limit=$(UNITY) -v alone='$(ALONE)' -v layout=.build/groups -f .build/unity.awk $(GROUPED) >$@.$$$$ && mv $@.$$$$ $@
 include $(UNITY_DIR)/units.mk
-objects = $(call obj,$(UNITS_$(1)))
+# The objects that contain the sources with these patterns, and those of these folders with their subfolders.
+objects_of = $(call obj,$(sort $(foreach source,$(filter $(1),$(GROUPED)),$(UNIT_OF_$(source)))))
+objects = $(call objects_of,$(1:%=%/%))
+MAINS := $(call obj,$(wildcard cmd/*/main.cc cmd/*/*/main.cc))
+members = $(filter-out $(MAINS),$(call objects,$(1)))
+
+# --- optimisation ------------------------------------------------------------------------------
 # Code off the data path is optimised less, which compiles faster.
-COLD := $(sort $(MAINS) $(call obj,$(COLD_UNITS)))
-objects_under = $(foreach p,$(1),$(B)/obj/$(p)%o $(B)/obj/$(UNITY_DIR)/$(p)%o)
-ifeq ($(DEBUG),)
-$(call objects_under,cmd/mdserver/ lib/control/coord/ lib/control/meta/ lib/control/task/ lib/common/coord/): private OPT := $(if $(SAN),-Og,-O1) $(LINE_INFO) -Wno-maybe-uninitialized
-$(call objects_under,test/sim/ test/drill/): private OPT := $(if $(SAN),-Og,-O1) -g1 -Wno-maybe-uninitialized
-$(COLD) $(call objects_under,test/unit/ test/conformance/): private OPT := -Og $(LINE_INFO) -Wno-maybe-uninitialized
+LIGHT := $(call members,cmd/mdserver lib/common/coord $(addprefix lib/control/,cluster coord hosts meta task zkctl) test/sim test/drill)
+LEAST := $(MAINS) $(call objects,cmd/routegen cmd/splitter cmd/zkctl cmd/zkctl-site cmd/respgate/replay cmd/respgate/transfer test/unit test/conformance)
+OPT := $(OPT_FULL)
+$(LIGHT): private OPT := $(OPT_LIGHT)
+$(LEAST): private OPT := $(OPT_LEAST)
+$(call objects,test/sim test/drill): private LINE_INFO := -g1
 # Whether g++ sees that msgpack::zone pairs malloc with free depends on what it inlines.
-$(call objects_under,test/unit/wire/): private CXXFLAGS += -Wno-mismatched-new-delete
+$(call objects,test/unit/wire): private CXXFLAGS += -Wno-mismatched-new-delete
 # ASan's checks compile faster as calls than inline.
-$(MAINS) $(call objects_under,cmd/zkctl/ cmd/zkctl-site/ test/unit/ test/conformance/): private CXXFLAGS += \
-  $(if $(findstring address,$(SAN)),--param=asan-instrumentation-with-call-threshold=0)
-endif
+$(LEAST): private CXXFLAGS += $(if $(findstring address,$(SAN)),--param=asan-instrumentation-with-call-threshold=0)
 
 SCRIPTS := $(notdir $(wildcard cmd/cantle-local))
 GATEWAY_PROGRAMS := httpgate respgate respgate-transfer
@@ -150,32 +149,35 @@ queue-deps: deps
 
 # --- compiling. Outputs are written aside and renamed, so that two makes at once do no harm; the lock has the
 # second wait for the first, whose result it then finds in the compiler's cache.
-PCH := $(B)/common.h
-# A header precompiled with -g1 works for objects with and without line numbers.
-$(B)/common.h.gch: $(B)/%.gch: .build/% | compiler
-	@install -D -m 644 $< $(B)/$*
-	@$(CCACHE) $(CXX) $(CPPFLAGS) $(CXXFLAGS) $(filter-out -g1,$(OPT)) -g1 -x c++-header -c $(B)/$* -o $@.$$$$ && mv $@.$$$$ $@
-$(B)/obj/%.o: %.cc | $(PCH:%=%.gch)
+# g++ cannot use a header that was precompiled with -O2 at a lower level, or the reverse, so there are two. One that was
+# precompiled with -g1 works for objects with and without line numbers.
+PCHS := $(B)/pch/full/common.h.gch $(B)/pch/light/common.h.gch
+PCH := $(B)/pch/full/common.h
+$(LIGHT) $(LEAST): private PCH := $(B)/pch/light/common.h
+$(B)/pch/light/common.h.gch: private OPT := $(OPT_LIGHT)
+$(PCHS): .build/common.h | compiler
+	@install -D -m 644 $< $(@:.gch=)
+	@$(compile) -g1 -x c++-header $(@:.gch=) $(output)
+$(B)/obj/%.o: %.cc $(PCHS)
 	@mkdir -p $(@D)
 	@echo "$${BUILD_DONE:+[$$({ flock 8; echo >&8; wc -l <$$BUILD_DONE; } 8>>$$BUILD_DONE)/$$BUILD_TOTAL]}  CXX   $(patsubst $(UNITY_DIR)/%,% ...,$<)"
-	@{ flock 9; $(COMPILER_ENV) $(CCACHE) $(CXX) $(CPPFLAGS) $(CXXFLAGS) $(OPT) $(PCH:%=-fpch-preprocess -include %) -MMD -MP -MT $@ -MF $@.dep -c $< -o $@.new && mv $@.dep $(@:.o=.d) && mv $@.new $@; } 9>$@.lock
+	@$(compile) $(LINE_INFO) $(PCH:%=-Winvalid-pch -fpch-preprocess -include %) $< $(output)
+compile = exec 9>$@.lock; flock 9; $(COMPILER_ENV) $(CCACHE) $(CXX) $(CPPFLAGS) $(CXXFLAGS) $(OPT) -c
+output = -MMD -MP -MT $@ -MF $@.dep -o $@.new && mv $@.dep $(basename $@).d && mv $@.new $@
 
-members = $(sort $(filter-out %/main.o,$(foreach d,$(1),$(call objects,$(d)))))
-# .build/groups can empty an archive, which no object's date would show.
+# .build/groups can remove an object from an archive, which no object's date would show.
 define archive_rules
 $(1): $(2) .build/groups
 	@mkdir -p $$(@D)
 	@rm -f $$@.$$$$$$$$ && ar qcs $$@.$$$$$$$$ $$(filter %.o,$$^) && mv $$@.$$$$$$$$ $$@
 endef
 $(foreach d,$(MODULES) $(BINARIES:%=cmd/%) test/support test/drill, \
-  $(eval $(call archive_rules,$(B)/obj/$(d).a,$(filter-out $(COLD),$(call members,$(d))))) \
-  $(eval $(call archive_rules,$(B)/obj/$(d).cold.a,$(filter $(COLD),$(call members,$(d))))))
+  $(eval $(call archive_rules,$(call archive,$(d)),$(call members,$(d)))))
 
-# The linker keeps the first copy of each inline function, so all hot code comes before the cold code. lld also finds
-# symbols in archives that it has passed.
-hot_first = $(filter-out $(COLD),$(filter %.o,$(1))) $(filter-out %.cold.a,$(filter %.a,$(1))) \
-  $(filter-out $(MAINS),$(filter $(COLD),$(1))) $(filter %.cold.a,$(1)) $(filter $(MAINS),$(1))
-link = @mkdir -p $(@D); echo "  LINK  $@"; $(CXX) $(LDFLAGS) $(call hot_first,$^) $(1) $(LDLIBS) -o $@.$$$$ && mv $@.$$$$ $@
+# The linker keeps the first copy of each inline function, so main(), which is optimised least, comes last. lld also
+# finds symbols in archives that it has passed.
+link = @mkdir -p $(@D); echo "  LINK  $@"; \
+  $(CXX) $(LDFLAGS) $(filter-out $(MAINS),$(filter %.o %.a,$^)) $(filter $(MAINS),$^) $(1) $(LDLIBS) -o $@.$$$$ && mv $@.$$$$ $@
 
 define binary_rules
 $(B)/bin/$(1): $(2) $(call archive,$(filter-out $(if $(filter $(1),$(GATEWAY_PROGRAMS)),,lib/gateway),$(MODULES)))
@@ -183,7 +185,7 @@ $(B)/bin/$(1): $(2) $(call archive,$(filter-out $(if $(filter $(1),$(GATEWAY_PRO
 endef
 $(foreach b,$(filter-out respgate%,$(BINARIES)),$(eval $(call binary_rules,$(b),$(call objects,cmd/$(b)))))
 # These two share a folder, because an import replays Redis commands through the gateway's command engine.
-TRANSFER_OBJECTS := $(call objects_under,cmd/respgate/transfer/ cmd/respgate/replay/)
+TRANSFER_OBJECTS := $(call objects,cmd/respgate/transfer cmd/respgate/replay)
 $(eval $(call binary_rules,respgate,$(filter-out $(TRANSFER_OBJECTS),$(call objects,cmd/respgate))))
 $(eval $(call binary_rules,respgate-transfer,$(call obj,cmd/respgate/transfer/main.cc) $(call archive,cmd/respgate)))
 TOOLS := $(addprefix $(B)/bin/,partc partc-backup zkctl zkctl-site)
@@ -213,7 +215,7 @@ $(B)/lib/$(LIBRARY): $(RUNTIME_ADDITIONS) $(call objects,lib/api) $(call archive
 	$(call link,$(LIBRARY_FLAGS))
 programs: $(B)/lib/$(LIBRARY)
 # A jump table in a shared section would keep ZooKeeper's code in the library, which would then load libzookeeper.
-$(call objects_under,lib/common/coord/): private CXXFLAGS += -fdata-sections
+$(call objects,lib/common/coord): private CXXFLAGS += -fdata-sections
 
 # cantle-local loads this into ZooKeeper's JVM, so it is never built with a sanitizer.
 OWNER_ONLY := $(B)/lib/cantle/libcantle-owner-only.so
@@ -227,7 +229,7 @@ $(B)/bin/cantle-local: cmd/cantle-local/main.sh $(wildcard cmd/cantle-local/*.sh
 # One test program per folder of test/unit, named after it. It links the programs whose headers or rigs it includes.
 tested = $(filter $(shell grep -ohP '"(cmd|test/unit)/\K[\w-]+' $(wildcard $(1)/*.cc $(1)/*.h)),$(BINARIES))
 define unit_rules
-$(B)/test/unit_$(notdir $(1)): $(call objects,$(1)) $(ALL_ARCHIVES) $(call archive,test/support $(addprefix cmd/,$(call tested,$(1))))
+$(B)/test/unit_$(notdir $(1)): $(call objects_of,$(wildcard $(1)/*.cc)) $(ALL_ARCHIVES) $(call archive,test/support $(addprefix cmd/,$(call tested,$(1))))
 	$$(call link,-lgtest_main -lgtest)
 endef
 $(foreach d,$(UNIT_DIRS),$(eval $(call unit_rules,$(d))))
@@ -235,7 +237,7 @@ UNIT_TESTS := $(addprefix $(B)/test/unit_,$(notdir $(UNIT_DIRS)))
 $(B)/test/unit_base: private LDLIBS += $(ALLOCATOR)
 
 # The simulator runs the real daemons, with test/sim/io in place of lib/common/io and lib/common/coord/open.cc.
-$(B)/test/sim: $(call objects,test/sim) $(call obj,$(patsubst %,lib/common/io/%.cc,address certificate fiber resolver task tls tls_stream)) \
+$(B)/test/sim: $(call objects,test/sim) $(call objects_of,$(patsubst %,lib/common/io/%.cc,address certificate fiber resolver task tls tls_stream)) \
   $(filter-out %/open.o,$(call objects,lib/common/coord)) $(filter-out $(call archive,lib/common/io lib/common/coord),$(ALL_ARCHIVES)) \
   $(patsubst %,$(B)/obj/test/sim/%_main.o,partc partc-backup zkctl splitter) \
   $(call archive,$(addprefix cmd/,partd replpush mdserver httpgate respgate partc partc-backup routegen splitter zkctl) test/support test/drill)
@@ -256,7 +258,7 @@ $(B)/test/conformance: $(call objects,test/conformance) $(ALL_ARCHIVES)
 $(B)/test/bench: $(call objects,test/bench) $(ALL_ARCHIVES) $(call archive,cmd/partd)
 	$(call link,$(ALLOCATOR))
 # Not among what `make test` builds: it needs packages of its own.
-$(B)/test/peers: $(call objects,test/peers) $(call obj,test/bench/bench.cc test/bench/local_cluster.cc) $(ALL_ARCHIVES)
+$(B)/test/peers: $(call objects,test/peers) $(call objects_of,test/bench/bench.cc test/bench/local_cluster.cc) $(ALL_ARCHIVES)
 	$(call link,-lnghttp2 $(ALLOCATOR))
 
 # --- the demonstration -------------------------------------------------------------------------------
@@ -412,4 +414,4 @@ include .build/fuzz.mk .build/python.mk .build/packaging.mk
 clean: ## remove what was built
 	rm -rf build
 
--include $(shell find $(B)/obj -name '*.d' 2>/dev/null)
+-include $(shell find $(B)/obj $(B)/pch -name '*.d' 2>/dev/null)

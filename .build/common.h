@@ -2,13 +2,17 @@
 #include <algorithm>
 #include <array>
 #include <atomic>
+#include <bit>
 #include <charconv>
 #include <chrono>
 #include <condition_variable>
+#include <coroutine>
 #include <deque>
 #include <expected>
+#include <filesystem>
 #include <fstream>
 #include <functional>
+#include <list>
 #include <map>
 #include <memory>
 #include <mutex>
@@ -22,3 +26,21 @@
 #include <unordered_map>
 #include <variant>
 #include <vector>
+
+// Project headers that change seldom, and that most groups of sources include.
+#include "lib/common/base/backoff.h"
+#include "lib/common/base/check.h"
+#include "lib/common/base/lifetime.h"
+#include "lib/common/base/log.h"
+#include "lib/common/base/result.h"
+#include "lib/common/coord/coord.h"
+#include "lib/common/coord/layout.h"
+#include "lib/common/io/loop.h"
+#include "lib/common/io/timer.h"
+#include "lib/common/model/map/metadata.h"
+#include "lib/common/model/map/operation.h"
+#include "lib/common/model/map/table_config.h"
+#include "lib/common/model/messages/client_messages.h"
+#include "lib/common/model/messages/messages.h"
+#include "lib/common/model/messages/txn_messages.h"
+#include "lib/common/model/quorum.h"

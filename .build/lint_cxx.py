@@ -76,7 +76,8 @@ def main() -> int:
     print(f"lint: {args.command[0]} checks {len(stamps)} of {len(args.files)} sources", flush=True)
     units = list(stamps)
     if units and args.group:
-        units = [line.split()[-1] for line in output("sh", "-c", args.group + ' "$@"', "-", *units).splitlines()]
+        lines = output("sh", "-c", args.group + ' "$@"', "-", *units).splitlines()
+        units = sorted({line.split()[-1] for line in lines})
 
     def check(unit: str) -> bool:
         if subprocess.run([unit if word == "{}" else word for word in args.command]).returncode != 0:

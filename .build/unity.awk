@@ -3,8 +3,9 @@
 #
 #   awk -v out=DIR -v limit=FILES -v alone='FILE...' [-v layout=.build/groups] -f unity.awk SOURCE...
 #
-# Writes DIR/<first file of the group>, only if its contents change, and prints `UNITS_<module> += ...` for make.
-# Files share a group only if they are in the same section of `layout`. Cold groups are also added to `COLD_UNITS`.
+# Writes DIR/<first file of the group>, only if its contents change, and prints `UNIT_OF_<source> := <unit>`
+# for make. Files share a group only if the same line of `layout` names them. A group of tests has at most half of
+# `limit` files, because tests need more memory to compile.
 #
 # Grouping must not change what a name means. Within one namespace below cantle, a file may follow another only if it
 # has the other's using-directives and mentions none of its private names. Private names are found by layout:
@@ -55,22 +56,12 @@ function directory(file) {
   return substr(file, 1, RLENGTH - 1)
 }
 
-# Sets section_named["MODULE/NAME"] to the line that starts the section, and cold[that line].
-function read_layout(row, line_number, words, n, i, current, module) {
+# Sets section_named["MODULE/NAME"] to the number of the line that has the name.
+function read_layout(row, line_number, words, n) {
   while ((getline row <layout) > 0) {
     line_number++
-    if (row ~ /^(#|$)/) continue
-    n = split(row, words, " ")
-    i = 1
-    if (row !~ /^ /) {
-      if (words[1] !~ /^(hot|cold)$/) fail("line " line_number " must start with hot or cold")
-      current = line_number
-      cold[current] = words[1] == "cold"
-      module = words[2] "/"
-      if (n == 2) section_named[module] = current
-      i = 3
-    }
-    for (; i <= n; i++) section_named[module words[i]] = current
+    if (row ~ /^#/) continue
+    for (n = split(row, words, " "); n > 1; n--) section_named[words[1] "/" words[n]] = line_number
   }
 }
 
@@ -86,7 +77,7 @@ function fail(message) {
   exit 1
 }
 
-# A file is appended to its group, so it sees only the private names of the files before it. Tests use directives
+# A file sees only the private names of the files before it in its group. Tests use directives
 # and global names too freely to mix. The linter sets `strict`, because its groups vary with the changed files.
 function may_follow(file, other) {
   if ((strict || file ~ /^test\//) && (space[file] != space[other] || directives[file] != directives[other])) return 0
@@ -94,27 +85,33 @@ function may_follow(file, other) {
   return (directives[other] == "" || directives[other] == directives[file]) && !mentions_private(file, other)
 }
 
-function place(file, g) {
-  for (g = 1; g in groups && !fits(file, groups[g]); g++) continue
-  groups[g] = groups[g] " " file
+function place(file, g, members, n, at, i) {
+  for (g = 1; g in groups; g++) {
+    n = split(groups[g], members, " ")
+    if (!has_room(file, members[1], n)) continue
+    # The last position at which it may follow all the files before it.
+    for (at = 0; at < n && may_follow(file, members[at + 1]); at++) continue
+    for (i = at + 1; i <= n && may_follow(members[i], file); i++) continue
+    if (i <= n || at == 0) continue
+    sub(" " members[at], "& " file, groups[g])
+    return
+  }
+  groups[g] = " " file
 }
 
-function fits(file, group, members, n) {
-  n = split(group, members, " ")
-  if (n >= limit || directory(file) != directory(members[1]) || file in single || members[1] in single) return 0
-  if (section[file] != section[members[1]]) return 0
-  for (; n > 0; n--)
-    if (!may_follow(file, members[n])) return 0
-  return 1
+function has_room(file, first, size) {
+  if (size >= (file ~ /^test\// ? limit / 2 : limit) || file in single || first in single) return 0
+  return directory(file) == directory(first) && section[file] == section[first]
 }
 
 function emit(group, members, n, i, path, text, old, row) {
   n = split(group, members, " ")
   path = n == 1 ? members[1] : out "/" members[1]
-  print "UNITS_" directory(members[1]) " += " path
-  if (cold[section[members[1]]]) print "COLD_UNITS += " path
+  for (i = 1; i <= n; i++) {
+    print "UNIT_OF_" members[i] " := " path
+    text = text "#include \"" members[i] "\"\n"
+  }
   if (n == 1) return
-  for (i = 1; i <= n; i++) text = text "#include \"" members[i] "\"\n"
   while ((getline row <path) > 0) old = old row "\n"
   close(path)
   if (old == text) return
@@ -126,7 +123,6 @@ function emit(group, members, n, i, path, text, old, row) {
 END {
   if (layout != "") read_layout()
   for (f = 1; f <= count; f++) section[files[f]] = find_section(files[f])
-  # Otherwise a hot file in a cold folder would become cold when it is renamed.
   for (entry in section_named) if (!(entry in matched)) fail(entry " matches no source file; rename or remove it")
   for (f = split(alone, listed, " "); f > 0; f--) single[listed[f]] = 1
   for (f = 1; f <= count; f++) if (directives[files[f]] == "") place(files[f])
