@@ -3,6 +3,7 @@
 #include <set>
 #include <utility>
 
+#include "cmd/partd/engine/index/pins.h"
 #include "lib/common/base/log.h"
 
 namespace cantle::partd {

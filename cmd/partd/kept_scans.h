@@ -19,6 +19,7 @@
 #include <string>
 
 #include "cmd/partd/engine/engine.h"
+#include "cmd/partd/engine/index/pins.h"
 #include "lib/common/base/random.h"
 #include "lib/common/base/result.h"
 #include "lib/common/base/time.h"
@@ -39,7 +40,7 @@ class KeptScans {
   static constexpr base::Duration kReconnectGrace = std::chrono::seconds(3);
 
   struct Kept {
-    std::optional<store::Engine::Pin> pin{};
+    std::optional<store::Pin> pin{};
     std::string table{};
     model::TableUuid table_uuid{};
     model::TxnSeq txnseq{};  // of the map when the snapshot was taken

@@ -5,11 +5,14 @@
 #include <iostream>
 #include <set>
 
+#include "cmd/partd/engine/log/appender.h"
+#include "cmd/partd/engine/replicas.h"
 #include "lib/common/base/bytes.h"
 #include "lib/common/base/log.h"
 #include "lib/common/daemon/descriptor.h"
 #include "lib/common/io/loop.h"
 #include "lib/common/io/timer.h"
+#include "lib/common/model/horizon.h"
 #include "lib/control/model/partition_name.h"
 #include "cmd/partd/engine/engine.h"
 #include "lib/store/index/direct_reader.h"
@@ -249,7 +252,7 @@ class Restoring {
  private:
   base::Status append(std::string records, uint32_t count) {
     for (;;) {
-      auto lsn = engine_.append(tenure_.id.partition, records, [this](base::Result<model::Lsn> durable) {
+      auto lsn = engine_.appender().append(tenure_.id.partition, records, [this](base::Result<model::Lsn> durable) {
         under_way_--;
         if (!durable && error_) error_ = base::fail(durable.error());
       });
@@ -319,8 +322,9 @@ base::Result<int> restore(const Offline& what) {
   config.retention_time = kKeepAll;  // what the journal need not keep is the server's to say
   config.retention_bytes = UINT64_MAX;
   TRY_ASSIGN(auto engine, store::Engine::open({disk, indexes, executor, loop}, config, dir->identity()));
-  TRY_ASSIGN(auto tenure, only(what, engine->tenures()));
-  const auto floor = what.include_old ? model::Version{} : engine->tombstone_state(tenure.id.partition).floor;
+  TRY_ASSIGN(auto tenure, only(what, engine->replicas().all()));
+  const auto floor =
+      what.include_old ? model::Version{} : engine->replicas().tombstone_state(tenure.id.partition).floor;
   Restoring restoring(loop, *engine, std::move(tenure), floor);
   const auto read = read_snapshot(restoring);
   auto stopped = restoring.end();

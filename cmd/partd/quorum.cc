@@ -2,7 +2,9 @@
 
 #include <algorithm>
 
+#include "cmd/partd/engine/log/quorum_logs.h"
 #include "cmd/partd/engine/log/txn_entries.h"
+#include "cmd/partd/engine/replicas.h"
 #include "cmd/partd/quorum/logic/index_lag.h"
 #include "lib/common/base/printable.h"
 #include "lib/common/model/messages/methods.h"
@@ -30,7 +32,8 @@ Quorum::Quorum(const QuorumParts& parts, proto::quorum_tables::Self self, Quorum
       tables_(std::move(self)),
       replicas_(std::bind_front(&Quorum::perform, this), std::bind_front(&Quorum::release_held, this)),
       transport_(parts.links, tables_, replicas_, self_, parts.incarnation),
-      elections_(loop_, engine_, replicas_, transport_, self_, parts.incarnation, parts.session, parts.layout),
+      elections_(loop_, engine_.quorum_logs(), replicas_, transport_, self_, parts.incarnation, parts.session,
+                 parts.layout),
       router_(loop_, parts.links, hooks_, tables_, replicas_, self_),
       lifecycle_(loop_, engine_, hooks_, tables_, replicas_, elections_, log_, writes_, self_, parts.incarnation,
                  kept_room_, parts.links.delays(), std::bind_front(&Quorum::look_around_soon, this),
@@ -56,7 +59,7 @@ quorum::ReplicaSet& Quorum::attach(QuorumProbe probe) {
 }
 
 void Quorum::perform(quorum::Replica& r, proto::quorum::ReplicaEffect& effect) {
-  const auto visible = [&] { return engine_.visible(r.partition); };
+  const auto visible = [&] { return engine_.replicas().visible(r.partition); };
   proto::quorum::report_index_lag(*r.machine, r.assignment, visible, effect);
   if (before_effect_ && !before_effect_(r, effect)) return;
   std::visit([&](auto& e) { dispatch_effect(r, e, elections_, log_, pipes_, catch_up_, writes_, lifecycle_); }, effect);
@@ -84,7 +87,8 @@ bool Quorum::still_blocked(const model::PartitionId& partition, const proto::quo
   if (const auto id = blocker.reservation)
     return r->machine->may_write() && waits_.reservations().holds(partition, *id);
   if (const auto lsn = blocker.uncommitted)
-    return r->machine->may_write() && engine_.visible(partition) < *lsn && writes_.judge(*r).last_uncommitted() >= *lsn;
+    return r->machine->may_write() && engine_.replicas().visible(partition) < *lsn &&
+           writes_.judge(*r).last_uncommitted() >= *lsn;
   const auto is_it = [&](const model::TxnEntry& lock) { return lock.attempt == blocker.attempt; };
   if (!writes) return std::ranges::any_of(engine_.txn_entries().locks(partition, blocker.key), is_it);
   return r->machine->may_write() && std::ranges::any_of(writes_.judge(*r).locks(blocker.key).held,
@@ -217,7 +221,7 @@ std::optional<model::StatusQuorum> Quorum::status_of(const model::PartitionId& p
   q.commit = status.commit;
   q.doing = r->machine->parked() ? "is parked by the cut of a split" : status.doing;
   q.run = run_state(*r, status);
-  if (const auto log = engine_.quorum_log(partition)) {
+  if (const auto log = engine_.quorum_logs().state(partition)) {
     q.promised = log->promised;
     q.whole = log->whole;
   }

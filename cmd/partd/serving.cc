@@ -1,6 +1,7 @@
 #include "cmd/partd/serving.h"
 
 #include "cmd/partd/admission/request_gate.h"
+#include "cmd/partd/engine/replicas.h"
 #include "lib/common/base/log.h"
 #include "lib/common/base/testing.h"
 
@@ -14,17 +15,17 @@ push::Self Serving::push_self() const {
   self.server = peers_.self();
   self.number = id.number;
   self.incarnation = id.incarnation;
-  self.newest = engine_.highest_version();
+  self.newest = engine_.replicas().highest_version();
   self.fresh_under_known_name = start_.known_name;
   self.seen = storage_.state().seen;
   self.children = storage_.state().children;
-  for (const auto& t : engine_.tenures()) {
+  for (const auto& t : engine_.replicas().all()) {
     if (t.mode != store::LogMode::push) continue;
     const bool aside = t.state == store::TenureState::aside;
-    const auto end = aside ? std::nullopt : engine_.durable(t.id.partition);
+    const auto end = aside ? std::nullopt : engine_.replicas().durable(t.id.partition);
     self.held.push_back({t.id.partition, t.id.assignment, t.region, t.table, t.interval, aside,
                          end ? end->lsn : model::Lsn{}, t.whole});
-    self.held.back().unverified = !aside && !t.whole && engine_.tombstone_state(t.id.partition).unverified;
+    self.held.back().unverified = !aside && !t.whole && engine_.replicas().tombstone_state(t.id.partition).unverified;
     if (aside || !storage_.state().restored) continue;
     // Even an accepted replica may lack records that it once confirmed.
     self.held.back().whole = false;
@@ -38,11 +39,11 @@ proto::quorum_tables::Self Serving::quorum_self() const {
   self.server = peers_.self();
   self.fresh_under_known_name = start_.known_name;
   self.seen = storage_.state().quorum_seen;
-  for (const auto& t : engine_.tenures())
+  for (const auto& t : engine_.replicas().all())
     if (t.mode == store::LogMode::quorum)
-      self.held.push_back({t.id.partition, t.id.assignment, t.region, t.table, t.interval,
-                           t.state == store::TenureState::aside,
-                           engine_.log_end(t.id.partition).value_or(model::LogPoint{}).lsn.value == 0, t.whole});
+      self.held.push_back(
+          {t.id.partition, t.id.assignment, t.region, t.table, t.interval, t.state == store::TenureState::aside,
+           engine_.replicas().log_end(t.id.partition).value_or(model::LogPoint{}).lsn.value == 0, t.whole});
   return self;
 }
 
@@ -106,7 +107,7 @@ QuorumHooks Serving::quorum_hooks() {
 
 RepairParts Serving::repair_parts() {
   const auto version_seen = [this](const model::Version& version) { push_.input(push::VersionSeen{version}); };
-  const auto announce_change = [this](const std::string& table, store::Engine::Done done) {
+  const auto announce_change = [this](const std::string& table, store::Done done) {
     session_.set(layout_.regions(coord::table_directory(table)),
                  coord::Lines().add("repaired_by", peers_.self().name).add("repaired_ms", loop_.wall_ms()).text(),
                  coord::kAnyVersion, [done = std::move(done)](const base::Result<coord::Stat>& stat) {

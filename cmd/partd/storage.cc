@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "cmd/partd/engine/replicas.h"
 #include "lib/common/base/log.h"
 #include "lib/common/model/map/compression.h"
 #include "lib/common/model/map/table_config.h"
@@ -93,7 +94,7 @@ base::Status Storage::open_store() {
              {"ms", base::to_ms(host_.loop().refresh_now() - began)}});
   // Forget tables that were dropped while the server was down.
   auto saved = std::exchange(state_.uncompressed, {});
-  for (const auto& replica : engine_->tenures()) state_.uncompressed.insert(saved.extract(replica.table));
+  for (const auto& replica : engine_->replicas().all()) state_.uncompressed.insert(saved.extract(replica.table));
   engine_->set_uncompressed(state_.uncompressed);
   engine_->set_clock_confirmed(false);
   const auto status = engine_->status();

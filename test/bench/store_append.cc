@@ -2,6 +2,7 @@
 #include <fcntl.h>
 #include <unistd.h>
 
+#include "cmd/partd/engine/log/appender.h"
 #include "lib/common/base/check.h"
 #include "lib/common/wire/block.h"
 #include "test/bench/bench.h"
@@ -34,12 +35,13 @@ Rate ours(StoreUnderTest& s, int writers) {
   bool stop = false;
   const std::function<void()> one = [&] {
     under_way++;
-    const auto taken = engine.append(s.tenure().partition, std::move(payloads[next++]), [&](const auto& lsn) {
-      CHECK(lsn);
-      n++;
-      under_way--;
-      if (!stop) one();
-    });
+    const auto taken =
+        engine.appender().append(s.tenure().partition, std::move(payloads[next++]), [&](const auto& lsn) {
+          CHECK(lsn);
+          n++;
+          under_way--;
+          if (!stop) one();
+        });
     CHECK(taken);
   };
   for (int i = 0; i < writers; i++) one();

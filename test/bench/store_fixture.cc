@@ -2,6 +2,9 @@
 
 #include <cstring>
 
+#include "cmd/partd/engine/log/appender.h"
+#include "cmd/partd/engine/replicas.h"
+#include "cmd/partd/engine/tenures.h"
 #include "lib/common/base/bytes.h"
 #include "lib/common/base/check.h"
 #include "lib/store/index/checked_index.h"
@@ -44,9 +47,9 @@ void StoreUnderTest::open() {
   auto opened = store::Engine::open({*disk_, *factory_, *lanes_, clock_, nullptr}, config, identity_);
   CHECK(opened);
   engine_ = std::move(*opened);
-  if (engine_->find(tenure_)) return;
+  if (engine_->replicas().find(tenure_)) return;
   bool made = false;
-  CHECK(engine_->create({tenure_, {}, {1}, {}}, [&](const base::Status& s) { made = s.has_value(); }));
+  CHECK(engine_->tenures().create({tenure_, {}, {1}, {}}, [&](const base::Status& s) { made = s.has_value(); }));
   until([&] { return made; });
 }
 
@@ -81,10 +84,11 @@ void StoreUnderTest::append(uint64_t n, size_t value, uint32_t per_block, uint64
       for (uint64_t i = at; i < end; i++)
         wire::append_record(
             payload, {model::Op::put, bench_key(i, seed), bytes, model::Version::make(1000 + i, 0, {1}, {1}), 0, 0, 0});
-      auto taken = engine_->append(tenure_.partition, std::move(payload), [&durable, k = end - at](const auto& lsn) {
-        CHECK(lsn);
-        durable += k;
-      });
+      auto taken =
+          engine_->appender().append(tenure_.partition, std::move(payload), [&durable, k = end - at](const auto& lsn) {
+            CHECK(lsn);
+            durable += k;
+          });
       if (!taken) break;
       at = end;
     }

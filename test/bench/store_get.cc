@@ -2,6 +2,7 @@
 #include <lmdb.h>
 #include <sys/stat.h>
 
+#include "cmd/partd/engine/index/readers.h"
 #include "lib/common/base/check.h"
 #include "lib/store/index/direct_reader.h"
 #include "test/bench/bench.h"
@@ -71,7 +72,7 @@ void get(Bench& bench) {
     plain.add(rate(keys, [&](const auto& key) { bare.get(key); }));
     uint64_t n = 0;
     engine.add(rate(keys, [&](const auto& key) {
-      const auto found = s.engine().get(s.tenure().partition, key);
+      const auto found = s.engine().readers().get(s.tenure().partition, key);
       CHECK(found && *found && (*found)->value.size() == kValue);
       if (++n % kTurn == 0) s.until([] { return true; });
     }));

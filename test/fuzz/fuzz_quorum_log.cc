@@ -21,6 +21,11 @@
 #include <vector>
 
 #include "cmd/partd/engine/engine.h"
+#include "cmd/partd/engine/log/log_reader.h"
+#include "cmd/partd/engine/log/quorum_logs.h"
+#include "cmd/partd/engine/reshaper.h"
+#include "cmd/partd/engine/snapshot_installer.h"
+#include "cmd/partd/engine/tenures.h"
 #include "lib/common/base/check.h"
 #include "lib/common/base/log.h"
 #include "lib/common/base/random.h"
@@ -129,7 +134,7 @@ class Machine {
 
   void run() {
     if (!open()) return;
-    CHECK(engine_->create(
+    CHECK(engine_->tenures().create(
         {{partition(1), id_of<model::AssignmentId>(1)}, id_of<model::TableUuid>(7), {1}, {}, store::LogMode::quorum},
         nullptr));
     lanes_->run_all();
@@ -177,7 +182,7 @@ class Machine {
   // Each log is what was taken, from its beginning on, and not shorter than what was called durable.
   void found() {
     for (auto& [p, copy] : copies_) {
-      const auto log = engine_->quorum_log(partition(p));
+      const auto log = engine_->quorum_logs().state(partition(p));
       CHECK(log);
       CHECK(log->whole && copy.has(log->end) && log->end.lsn >= copy.durable.lsn);
       copy.keep(log->end.lsn);
@@ -198,7 +203,7 @@ class Machine {
       if (!engine_) return;
     }
     for (uint8_t p = 1; p <= kPartitionsMax; p++) {
-      const auto log = engine_->quorum_log(partition(p));
+      const auto log = engine_->quorum_logs().state(partition(p));
       if (!log) continue;
       CHECK(log->durable.lsn <= log->end.lsn && log->commit <= log->end.lsn && log->visible <= log->end.lsn);
       CHECK(log->promised <= log->highest);
@@ -226,8 +231,8 @@ class Machine {
       case 0: return take(in_.byte());
       case 1: return take(0);
       case 2: return build();
-      case 3: (void)engine_->commit(partition(p_), {in_.byte()}); return;
-      case 4: (void)engine_->seal(partition(p_), {in_.byte()}, nullptr); return;
+      case 3: (void)engine_->quorum_logs().commit(partition(p_), {in_.byte()}); return;
+      case 4: (void)engine_->quorum_logs().seal(partition(p_), {in_.byte()}, nullptr); return;
       case 5: return truncate();
       case 6: return divide();
       case 7: return settle();
@@ -250,11 +255,11 @@ class Machine {
   void pick(int n) {
     std::vector<uint8_t> there;
     for (uint8_t p = 1; p <= kPartitionsMax; p++)
-      if (engine_->quorum_log(partition(p))) there.push_back(p);
+      if (engine_->quorum_logs().state(partition(p))) there.push_back(p);
     p_ = there.empty() ? uint8_t{1} : there[static_cast<size_t>(n) % there.size()];
   }
   LogPoint end() const {
-    const auto log = engine_->quorum_log(partition(p_));
+    const auto log = engine_->quorum_logs().state(partition(p_));
     return log ? log->end : LogPoint{};
   }
 
@@ -295,7 +300,8 @@ class Machine {
     h.prev_epoch = before.epoch;
     h.prev_lsn = before.lsn;
     h.prev_crc = before.crc;
-    h.commit = engine_->quorum_log(partition(p_)) ? engine_->quorum_log(partition(p_))->commit : Lsn{};
+    h.commit =
+        engine_->quorum_logs().state(partition(p_)) ? engine_->quorum_logs().state(partition(p_))->commit : Lsn{};
     h.elapsed_ms = in_.byte();
     block.payload = payload(h.kind, kind >> 5, h.epoch, h.first);
     if ((twist & 1) != 0) h.prev_lsn.value += static_cast<int8_t>(in_.byte());
@@ -312,7 +318,7 @@ class Machine {
   void take(const model::Block& block) {
     const auto before = end();
     const auto& h = block.header;
-    const auto taken = engine_->take(h.partition, h, block.payload, durable());
+    const auto taken = engine_->quorum_logs().take(h.partition, h, block.payload, durable());
     if (!taken) return;
     CHECK(*taken == point_of(h) && model::is_log_block(h.kind) && h.commit < h.first);
     if (h.last() <= before.lsn) {  // it was there
@@ -331,13 +337,13 @@ class Machine {
     spec.epoch = {before.epoch.value + (how >> 3) % 2};
     spec.commit = {in_.byte()};
     auto bytes = payload(spec.kind, how >> 5, spec.epoch, before.lsn.next());
-    const auto built = engine_->build(partition(p_), spec, bytes, durable());
+    const auto built = engine_->quorum_logs().build(partition(p_), spec, bytes, durable());
     if (!built) return;
     CHECK(model::is_log_block(built->kind) && built->first == before.lsn.next());
     CHECK(!model::is_cut_mark(built->kind) || model::attempt_of_cut(bytes));
     copies_[p_].blocks.push_back({*built, std::move(bytes)});
   }
-  store::Engine::Taken durable() {
+  store::QuorumLogs::Taken durable() {
     return [this, p = p_](const base::Result<LogPoint>& point) {
       if (!point || !copies_.contains(p)) return;
       auto& copy = copies_.at(p);
@@ -346,17 +352,17 @@ class Machine {
     };
   }
   void truncate() {
-    const auto keep = engine_->point_at(partition(p_), {in_.byte()}).value_or(LogPoint{});
-    if (!engine_->truncate(partition(p_), keep, nullptr)) return;
+    const auto keep = engine_->log_reader().point_at(partition(p_), {in_.byte()}).value_or(LogPoint{});
+    if (!engine_->quorum_logs().truncate(partition(p_), keep, nullptr)) return;
     copies_[p_].keep(keep.lsn);
     moving_ = true;
   }
 
   void divide() {
-    const auto log = engine_->quorum_log(partition(p_));
+    const auto log = engine_->quorum_logs().state(partition(p_));
     if (!log) return;
     const uint8_t how = in_.byte();
-    auto at = engine_->point_at(partition(p_), {in_.byte()}).value_or(LogPoint{});
+    auto at = engine_->log_reader().point_at(partition(p_), {in_.byte()}).value_or(LogPoint{});
     if (const auto cut = model::CutTable(log->cuts).open(); cut && (how & 1) != 0) at = cut->at;
     const uint8_t next = next_;
     if (next + 1 > kPartitionsMax) return;
@@ -365,14 +371,15 @@ class Machine {
     if ((how & 4) == 0) high.assignment = id_of<model::AssignmentId>(next + 1);
     const auto point = "k" + std::to_string(in_.byte() % 40);
     if ((how & 8) != 0) settle();
-    const auto divided = engine_->divide_at(partition(p_), at, id_of<model::AttemptId>(how), point, low, high, nullptr);
+    const auto divided =
+        engine_->reshaper().divide_at(partition(p_), at, id_of<model::AttemptId>(how), point, low, high, nullptr);
     if (!divided) {  // what is behind it may have been cut, for the next call
       if (end() == log->end) return;
       copies_[p_].keep(end().lsn);
       moving_ = true;
       return;
     }
-    CHECK(*divided == at && !engine_->quorum_log(partition(p_)));
+    CHECK(*divided == at && !engine_->quorum_logs().state(partition(p_)));
     next_ += 2;
     moving_ = true;
     Copy child;
@@ -481,20 +488,21 @@ class Machine {
     settle();
     const auto kept = part;
     bool filled = false;
-    if (!engine_->refill(partition(p_), std::move(part), [&](const base::Status& s) { filled = s.has_value(); }))
+    if (!engine_->installer().refill(partition(p_), std::move(part),
+                                     [&](const base::Status& s) { filled = s.has_value(); }))
       return;
     settle();
     if (!filled || (how & 64) == 0) return;
     bool installed = false;
     const auto before = end();
-    (void)engine_->install(partition(p_), [&](const base::Status& s) { installed = s.has_value(); });
+    (void)engine_->installer().install(partition(p_), [&](const base::Status& s) { installed = s.has_value(); });
     settle();
     if (!installed) return;
     const auto at = end();
     CHECK(model::token_of(at) >= model::token_of(before));
     Copy copy;
     copy.begin = copy.durable = at;
-    copy.before = engine_->quorum_log(partition(p_))->epochs;  // of its first part
+    copy.before = engine_->quorum_logs().state(partition(p_))->epochs;  // of its first part
     CHECK(!copy.before.empty() && copy.before.back().epoch == at.epoch && copy.before.back().first <= at.lsn);
     copies_[p_] = copy;
     installed_ = true;
@@ -506,10 +514,10 @@ class Machine {
     const auto bytes = 1 + 16 * in_.byte();
     if (!copies_.contains(p_)) return;  // all that was here went to others
     if (sound_) settle();
-    auto part = engine_->read_log(partition(p_), from, bytes);
+    auto part = engine_->log_reader().read_log(partition(p_), from, bytes);
     if (!part && part.error().code == base::Code::unavailable) {
       settle();
-      part = engine_->read_log(partition(p_), from, bytes);
+      part = engine_->log_reader().read_log(partition(p_), from, bytes);
     }
     if (part) same(*part, from);
     auto reader = store::JournalReader::open(disk_);

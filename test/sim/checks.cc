@@ -2,6 +2,8 @@
 
 #include <set>
 
+#include "cmd/partd/engine/index/readers.h"
+#include "cmd/partd/engine/replicas.h"
 #include "lib/common/coord/layout.h"
 #include "lib/control/proto/push/push_plan.h"
 #include "lib/store/index/direct_reader.h"
@@ -51,10 +53,10 @@ Version Checks::held(Host& host, const std::string& table, const std::string& ke
   auto& engine = *host.partd_node->engine();
   const auto map = cluster_.maps.current(table);
   Version newest;
-  for (const auto& tenure : engine.tenures()) {
+  for (const auto& tenure : engine.replicas().all()) {
     if (tenure.state != store::TenureState::live || tenure.table != map->table || !tenure.interval.contains(key))
       continue;
-    const auto found = engine.get(tenure.id.partition, key);
+    const auto found = engine.readers().get(tenure.id.partition, key);
     if (found && *found) newest = std::max(newest, (*found)->version);
     if (found && !*found) newest = std::max(newest, collected(engine, tenure, key));
   }
@@ -65,7 +67,7 @@ Version Checks::held_aside(Host& host, const model::TableUuid& table, const std:
   const auto* engine = host.partd.alive() && host.partd_node ? host.partd_node->engine() : nullptr;
   if (engine == nullptr) return {};
   Version newest;
-  for (const auto& tenure : engine->tenures()) {
+  for (const auto& tenure : engine->replicas().all()) {
     if (tenure.state != store::TenureState::aside || tenure.table != table || !tenure.interval.contains(key)) continue;
     const auto& seen = newest_[host.id.name][tenure.id.assignment];
     if (const auto it = seen.find(key); it != seen.end()) newest = std::max(newest, it->second);
@@ -84,11 +86,12 @@ void Checks::dying(Host& host) {
   auto* engine = host.partd_node ? host.partd_node->engine() : nullptr;
   if (!engine) return;
   host.last_held.clear();
-  for (const auto& tenure : engine->tenures()) {
+  for (const auto& tenure : engine->replicas().all()) {
     if (tenure.state != store::TenureState::live) continue;
-    cluster_.scheduler.note(
-        "died_with", host.id.name, to_string(tenure.id.assignment), engine->applied(tenure.id.partition)->lsn.value,
-        engine->durable(tenure.id.partition)->lsn.value, engine->log_end(tenure.id.partition)->lsn.value);
+    cluster_.scheduler.note("died_with", host.id.name, to_string(tenure.id.assignment),
+                            engine->replicas().applied(tenure.id.partition)->lsn.value,
+                            engine->replicas().durable(tenure.id.partition)->lsn.value,
+                            engine->replicas().log_end(tenure.id.partition)->lsn.value);
     auto& keys = host.last_held[table_name(tenure.table)];
     for (auto& [key, stored] : content(*engine, tenure.id.partition)) keys[key] = std::max(keys[key], stored.version);
   }
@@ -100,7 +103,7 @@ size_t Checks::note_tombstones() {
   for (const auto& [name, host] : cluster_.hosts) {
     if (!host->partd.alive() || !host->partd_node || !host->partd_node->engine()) continue;
     auto& engine = *host->partd_node->engine();
-    for (const auto& tenure : engine.tenures()) {
+    for (const auto& tenure : engine.replicas().all()) {
       if (tenure.state != store::TenureState::live) continue;
       for (const auto& [key, stored] : stored_rows(engine, tenure.id.partition)) {
         if (!stored.deleted) continue;
@@ -116,13 +119,13 @@ Version Checks::collected(store::Engine& engine, const store::Tenure& tenure, co
   const auto table = tombstones_.find(tenure.table);
   if (table == tombstones_.end() || !table->second.contains(key)) return {};
   const auto& versions = table->second.at(key);
-  const auto after = versions.upper_bound(engine.tombstone_state(tenure.id.partition).horizon.at(key));
+  const auto after = versions.upper_bound(engine.replicas().tombstone_state(tenure.id.partition).horizon.at(key));
   return after == versions.begin() ? Version{} : *std::prev(after);
 }
 
 Checks::Content Checks::content(store::Engine& engine, const model::PartitionId& partition) const {
   Content out = stored_rows(engine, partition);
-  const auto tenure = engine.find(partition);
+  const auto tenure = engine.replicas().find(partition);
   if (!tenure || !tombstones_.contains(tenure->table)) return out;
   for (const auto& [key, versions] : tombstones_.at(tenure->table))
     if (const auto version = collected(engine, *tenure, key); !version.none())
@@ -132,7 +135,7 @@ Checks::Content Checks::content(store::Engine& engine, const model::PartitionId&
 
 Checks::Content Checks::stored_rows(store::Engine& engine, const model::PartitionId& partition) const {
   Content out;
-  const auto end = engine.scan(partition, all_rows(), [&](std::string_view key, const store::Found& found) {
+  const auto end = engine.readers().scan(partition, all_rows(), [&](std::string_view key, const store::Found& found) {
     out[std::string(key)] = {found.deleted, found.version, std::string(found.value)};
     return true;
   });
@@ -142,9 +145,9 @@ Checks::Content Checks::stored_rows(store::Engine& engine, const model::Partitio
 
 std::string Checks::unreadable(Host& host) const {
   auto& engine = *host.partd_node->engine();
-  for (const auto& tenure : engine.tenures()) {
+  for (const auto& tenure : engine.replicas().all()) {
     if (tenure.state != store::TenureState::live) continue;
-    const auto end = engine.scan(tenure.id.partition, all_rows(), [](auto, const auto&) { return true; });
+    const auto end = engine.readers().scan(tenure.id.partition, all_rows(), [](auto, const auto&) { return true; });
     if (!end) return host.id.name + ": " + to_string(end.error());
   }
   return "";
@@ -264,7 +267,7 @@ void Checks::committed(const model::Metadata* before, const model::Metadata& aft
 void Checks::dropping(Host& host, const store::TenureId& id, const std::string& why) {
   if (why != "proved") return;
   auto& engine = *host.partd_node->engine();
-  const auto tenure = engine.find(id);
+  const auto tenure = engine.replicas().find(id);
   if (!tenure) return;
   const auto name = table_name(tenure->table);
   const MapPtr map = name.empty() ? nullptr : cluster_.maps.current(name);
@@ -290,7 +293,8 @@ void Checks::dropping(Host& host, const store::TenureId& id, const std::string& 
       if (other && !other->gone && (other->loses_data || held(*other, name, key) >= stored.version))
         holding.insert(a.slot);
       const auto* peer = other && other->partd_node ? other->partd_node->engine() : nullptr;
-      if (peer != nullptr && stored.version <= peer->tombstone_state(p->id).floor) too_late_.insert(stored.version);
+      if (peer != nullptr && stored.version <= peer->replicas().tombstone_state(p->id).floor)
+        too_late_.insert(stored.version);
     }
     if (holding.size() < majority(slots.size()) && !too_late_.contains(stored.version))
       return fail(host.id.name + " drops " + key + " of " + name + " though only " + std::to_string(holding.size()) +
@@ -303,8 +307,9 @@ void Checks::sweep() {
     if (!host->partd.alive() || !host->partd_node || !host->partd_node->engine()) continue;
     auto& engine = *host->partd_node->engine();
     std::map<model::TableUuid, std::set<std::string>> seen;
-    for (const auto& tenure : engine.tenures()) {
-      const auto durable = engine.durable(tenure.id.partition), applied = engine.applied(tenure.id.partition);
+    for (const auto& tenure : engine.replicas().all()) {
+      const auto durable = engine.replicas().durable(tenure.id.partition),
+                 applied = engine.replicas().applied(tenure.id.partition);
       if (tenure.state != store::TenureState::live) continue;
       // A child's row says where its parent ended before it is in the index: nothing of its own is applied then.
       if (durable && applied && applied->lsn > durable->lsn && applied->lsn > tenure.log_start.lsn)
@@ -323,7 +328,7 @@ void Checks::sweep() {
         before = stored.version;
       }
       // It may discard its records up to the horizon and receive them again.
-      if (!tombstones_.empty() && engine.tombstone_state(tenure.id.partition).unverified) newest.clear();
+      if (!tombstones_.empty() && engine.replicas().tombstone_state(tenure.id.partition).unverified) newest.clear();
       if (damaged(tenure)) continue;
       const auto now = content(engine, tenure.id.partition);
       if (cluster_.scheduler.tracing()) {
@@ -361,7 +366,7 @@ void Checks::check_table(const std::string& table) {
     for (const auto& a : p.assignments) {
       Host& host = cluster_.host(a.server.name);
       auto* engine = host.partd_node ? host.partd_node->engine() : nullptr;
-      const auto tenure = engine ? engine->find(p.id) : std::nullopt;
+      const auto tenure = engine ? engine->replicas().find(p.id) : std::nullopt;
       if (!tenure || tenure->id.assignment != a.id)
         return fail(a.server.name + " does not hold region " + std::to_string(p.region.value) + " of " + table +
                     " under its assignment");
@@ -409,7 +414,7 @@ void Checks::check_table(const std::string& table) {
 void Checks::check_leftovers() {
   for (auto& [name, host] : cluster_.hosts) {
     if (host->gone || !host->partd_node || !host->partd_node->engine()) continue;
-    for (const auto& tenure : host->partd_node->engine()->tenures()) {
+    for (const auto& tenure : host->partd_node->engine()->replicas().all()) {
       const auto table = table_name(tenure.table);
       const MapPtr map = table.empty() ? nullptr : cluster_.maps.current(table);
       const model::Partition* p = map ? map->find(tenure.id.partition) : nullptr;

@@ -8,6 +8,10 @@
 #include <memory>
 
 #include "cmd/partd/engine/engine.h"
+#include "cmd/partd/engine/index/readers.h"
+#include "cmd/partd/engine/log/appender.h"
+#include "cmd/partd/engine/replicas.h"
+#include "cmd/partd/engine/tenures.h"
 #include "lib/store/disk/data_dir.h"
 #include "lib/store/disk/live_page.h"
 #include "cmd/replpush/journal_reader.h"
@@ -88,13 +92,13 @@ class JournalWorld {
     scheduler_.note("recovered", report.frames, report.torn_bytes, report.damaged.size());
     if (!report.damaged.empty() && flipped_ == 0 && !damaged_before_)
       fail("its journal is called damaged, and nothing damaged it");
-    there_ = there_ || life_->engine->find(tenure_).has_value();
+    there_ = there_ || life_->engine->replicas().find(tenure_).has_value();
     if (!there_) {
-      const auto begun = life_->engine->create({tenure_, table_, {1}, {}},
-                                               [this](base::Status made) { there_ = there_ || made.has_value(); });
+      const auto begun = life_->engine->tenures().create(
+          {tenure_, table_, {1}, {}}, [this](base::Status made) { there_ = there_ || made.has_value(); });
       if (!begun || !scheduler_.run_until([&] { return there_; }, scheduler_.now() + 1s)) return false;
     }
-    if (flips_ && !life_->engine->find(tenure_)->whole && !mend()) return false;
+    if (flips_ && !life_->engine->replicas().find(tenure_)->whole && !mend()) return false;
     check();
     for (size_t bursts = scheduler_.random().below(3); bursts > 0 && process_.alive(); --bursts) burst();
     return process_.alive();
@@ -126,9 +130,10 @@ class JournalWorld {
       record.version = model::Version::make(1'700'000'000'000 + written_, 0, {1}, life_->dir->identity().incarnation);
       std::string payload;
       wire::append_record(payload, record);
-      (void)life_->engine->append(tenure_.partition, payload, [this, key, v = record.version](const auto& lsn) {
-        if (lsn) durable_[key] = v;
-      });
+      (void)life_->engine->appender().append(tenure_.partition, payload,
+                                             [this, key, v = record.version](const auto& lsn) {
+                                               if (lsn) durable_[key] = v;
+                                             });
     }
     scheduler_.run_for(scheduler_.between(0ns, 3ms));
     if (process_.alive()) life_->engine->tick();
@@ -140,7 +145,7 @@ class JournalWorld {
     size_t gone = 0;
     std::string all;
     for (auto it = durable_.begin(); it != durable_.end();) {
-      const auto found = life_->engine->get(tenure_.partition, it->first);
+      const auto found = life_->engine->readers().get(tenure_.partition, it->first);
       if (found && *found && (*found)->version == it->second) {
         ++it;
         continue;
@@ -152,7 +157,7 @@ class JournalWorld {
     if (gone > anywhere_) fail("what was durable and damaged is neither in the journal nor in the trash");
     flipped_ = anywhere_ = 0;
     bool marked = false;
-    const auto begun = life_->engine->mark_whole(tenure_, [&](base::Status s) { marked = s.has_value(); });
+    const auto begun = life_->engine->tenures().mark_whole(tenure_, [&](base::Status s) { marked = s.has_value(); });
     if (!begun || !scheduler_.run_until([&] { return marked || !process_.alive(); }, scheduler_.now() + 1s))
       return false;
     damaged_before_ = true;
@@ -217,7 +222,7 @@ class JournalWorld {
 
   void check() {
     for (const auto& [key, version] : durable_) {
-      const auto found = life_->engine->get(tenure_.partition, key);
+      const auto found = life_->engine->readers().get(tenure_.partition, key);
       if (!found || !*found || (*found)->version != version) return fail("record " + key + " was durable, and is gone");
     }
     const auto reader = store::JournalReader::open(life_->disk);

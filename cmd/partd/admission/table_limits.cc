@@ -6,6 +6,8 @@
 #include <utility>
 
 #include "cmd/partd/admission/logic/table_growth.h"
+#include "cmd/partd/engine/index/readers.h"
+#include "cmd/partd/engine/replicas.h"
 #include "lib/common/model/access/policy.h"
 #include "lib/common/model/messages/txn_messages.h"
 #include "lib/common/rpc/typed.h"
@@ -154,8 +156,8 @@ model::TableSizeReply TableLimits::local_sizes(const model::Metadata& map) const
   model::TableSizeReply reply;
   for (const auto& partition : map.partitions) {
     const auto* own = model::find_assignment(partition, peers_.self());
-    if (own != nullptr && model::answers_reads(own->state) && engine_.log_end(partition.id))
-      reply.replicas.push_back({partition.id, engine_.size(partition.id).bytes});
+    if (own != nullptr && model::answers_reads(own->state) && engine_.replicas().log_end(partition.id))
+      reply.replicas.push_back({partition.id, engine_.readers().size(partition.id).bytes});
   }
   return reply;
 }

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "cmd/partd/engine/replicas.h"
 #include "lib/common/base/log.h"
 
 namespace cantle::partd {
@@ -28,7 +29,7 @@ void LogEnds::publish_systems() {
     auto& published = published_[parent];
     const auto* p = map->dropped || c.copy.aside ? nullptr : map->partitions.find(c.copy.partition);
     const auto* a = p == nullptr ? nullptr : model::find_assignment(*p, c.copy.assignment);
-    const auto end = storage_.engine().durable(c.copy.partition);
+    const auto end = storage_.engine().replicas().durable(c.copy.partition);
     if (a == nullptr || !end) continue;
     if (!run_.draining() && (!model::answers_reads(a->state) || published == std::pair(a->id, a->slot))) continue;
     published = {a->id, a->slot};

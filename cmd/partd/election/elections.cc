@@ -142,14 +142,13 @@ void Elections::perform(Replica& r, election::Seal& e) {
     replicas_.run(id, [&](Replica& to, Out& out) {
       election::Sealed in{promised, base::fail(Code::unavailable, "")};
       if (status)
-        in.log = model::token_of(engine_.quorum_log(to.partition)->durable);
+        in.log = model::token_of(logs_.state(to.partition)->durable);
       else
         in.log = base::fail(status.error());
       to.machine->elect(loop_.now(), in, out);
     });
   };
-  if (const auto asked = engine_.seal(r.partition, e.promised, done); !asked)
-    loop_.defer([done, asked] { done(asked); });
+  if (const auto asked = logs_.seal(r.partition, e.promised, done); !asked) loop_.defer([done, asked] { done(asked); });
 }
 
 // Of the replica that is there now.

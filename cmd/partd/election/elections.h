@@ -6,7 +6,7 @@
 
 #include "cmd/partd/election/drop_fence.h"
 #include "cmd/partd/election/election_watches.h"
-#include "cmd/partd/engine/engine.h"
+#include "cmd/partd/engine/log/quorum_logs.h"
 #include "cmd/partd/quorum/transport.h"
 #include "lib/common/io/loop.h"
 #include "lib/common/rpc/typed.h"
@@ -20,10 +20,10 @@ constexpr base::Duration kSuspectTimeout = std::chrono::milliseconds(400);
 
 class Elections {
  public:
-  Elections(io::Loop& loop, store::Engine& engine, ReplicaSet& replicas, Transport& transport, model::ServerId self,
+  Elections(io::Loop& loop, store::QuorumLogs& logs, ReplicaSet& replicas, Transport& transport, model::ServerId self,
             model::Incarnation incarnation, coord::Session& session, const coord::Layout& layout)
       : loop_(loop),
-        engine_(engine),
+        logs_(logs),
         replicas_(replicas),
         transport_(transport),
         self_(std::move(self)),
@@ -63,7 +63,7 @@ class Elections {
   void serve_release(const rpc::Call& call);
 
   io::Loop& loop_;
-  store::Engine& engine_;
+  store::QuorumLogs& logs_;
   ReplicaSet& replicas_;
   Transport& transport_;
   model::ServerId self_;

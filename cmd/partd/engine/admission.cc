@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "cmd/partd/engine/health.h"
+#include "cmd/partd/engine/index/memtable.h"
 #include "lib/common/wire/block.h"
 
 namespace cantle::store {

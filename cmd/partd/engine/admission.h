@@ -9,8 +9,7 @@
 #include <cstdint>
 #include <string_view>
 
-#include "cmd/partd/engine/health.h"
-#include "cmd/partd/engine/index/memtable.h"
+#include "cmd/partd/engine/environment.h"
 
 namespace cantle::store {
 

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "cmd/partd/engine/engine.h"
+#include "cmd/partd/engine/index/readers.h"
 
 namespace cantle::store {
 namespace {
@@ -11,7 +11,7 @@ constexpr size_t kScanBytesMax = size_t{4} << 20;
 
 }  // namespace
 
-std::vector<uint32_t> equal_ranges(Engine& engine, const model::PartitionId& partition,
+std::vector<uint32_t> equal_ranges(Readers& readers, const model::PartitionId& partition,
                                    const std::vector<model::DigestRange>& ranges) {
   std::vector<uint32_t> equal;
   std::string bytes;
@@ -28,7 +28,7 @@ std::vector<uint32_t> equal_ranges(Engine& engine, const model::PartitionId& par
     scan.records_max = range.count;
     scan.bytes_max = kScanBytesMax - scanned;
     bytes.clear();
-    const auto end = engine.scan(partition, scan, [&](std::string_view key, const Found& found) {
+    const auto end = readers.scan(partition, scan, [&](std::string_view key, const Found& found) {
       append_entry(bytes, key, found.version);
       scanned += key.size() + found.value.size();
       return true;

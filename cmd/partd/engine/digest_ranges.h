@@ -5,10 +5,10 @@
 
 namespace cantle::store {
 
-class Engine;
+class Readers;
 
 // Reads a bounded amount of data, because it runs on the event loop.
-std::vector<uint32_t> equal_ranges(Engine& engine, const model::PartitionId& partition,
+std::vector<uint32_t> equal_ranges(Readers& readers, const model::PartitionId& partition,
                                    const std::vector<model::DigestRange>& ranges);
 
 }  // namespace cantle::store

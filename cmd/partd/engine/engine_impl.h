@@ -16,6 +16,7 @@
 #include "cmd/partd/engine/index/applier.h"
 #include "cmd/partd/engine/index/compactor.h"
 #include "cmd/partd/engine/index/expiry_finder.h"
+#include "cmd/partd/engine/index/expiry_indexer.h"
 #include "cmd/partd/engine/index/index_integrity.h"
 #include "cmd/partd/engine/index/index_writer.h"
 #include "cmd/partd/engine/index/memtable.h"
@@ -37,6 +38,7 @@
 #include "cmd/partd/engine/log/retention.h"
 #include "cmd/partd/engine/log/segments.h"
 #include "cmd/partd/engine/maintenance.h"
+#include "cmd/partd/engine/replicas.h"
 #include "cmd/partd/engine/reshaper.h"
 #include "cmd/partd/engine/snapshot_installer.h"
 #include "cmd/partd/engine/snapshots.h"
@@ -57,6 +59,7 @@ struct Engine::Impl {
 
   const Environment env;
   Catalog catalog{env};
+  Replicas replicas{catalog};
   RecordCache cache{env.config.record_cache_bytes};
   Journal journal;
   Health health{env, catalog, journal};
@@ -67,8 +70,6 @@ struct Engine::Impl {
   IndexWriter index_writer{env, catalog, health};
   Readers readers{env, catalog, cache, superblock, memtable};
   PageLoader loader{env, catalog, readers};
-  IndexIntegrity integrity{env, catalog, health, index_writer, readers};
-  Pins pins{env, catalog, memtable};
   Deduplication deduplication{env, catalog, memtable, index_writer, readers};
   LogReader log_reader{env, catalog, journal, segments};
   ChangeLog changes{env, catalog, journal, segments, memtable};
@@ -77,11 +78,14 @@ struct Engine::Impl {
   Applier applier{env, catalog, journal, health, superblock, queue, memtable, index_writer, readers, tails};
   Checkpoints checkpoints{env, catalog, journal, health, superblock, queue, tails};
   Sweeper sweeper{env, catalog, cache, index_writer, readers, applier, checkpoints};
+  IndexIntegrity integrity{env, catalog, health, index_writer, readers, changes, sweeper};
+  Pins pins{env, catalog, memtable, applier};
   ExpiryIndexer expiry_indexer{env, catalog, health, index_writer};
   ExpiryFinder expiry_finder{env, catalog, memtable, readers, expiry_indexer};
   Appender appender{env, catalog, journal, health, queue, memtable, tails, applier};
   QuorumLogs quorum{env, catalog, journal, health, superblock, queue, memtable, log_reader, tails, applier};
-  Tenures tenures{env, catalog, journal, health, segments, queue, index_writer, readers, tails, applier, checkpoints};
+  Tenures tenures{env,          catalog, journal, health,  segments,    queue,
+                  index_writer, readers, tails,   applier, checkpoints, changes};
   Reshaper reshaper{env,      catalog,    journal, health,  segments,    queue,
                     memtable, log_reader, tails,   applier, checkpoints, quorum};
   Snapshots snapshots{env, catalog, health};

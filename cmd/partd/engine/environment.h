@@ -10,7 +10,24 @@
 
 namespace cantle::store {
 
-using Done = Engine::Done;
+// The parts refer to each other by these, so that a caller of one part does not compile the others.
+class Applier;
+class Catalog;
+class Checkpoints;
+class ExpiryIndexer;
+class Health;
+class IndexWriter;
+class Journal;
+class JournalQueue;
+class Log;
+class LogTrash;
+class Memtable;
+class QuorumTails;
+class RecordCache;
+class Retention;
+class Segments;
+class Superblock;
+struct TenureRow;
 
 struct Environment : EngineParts {
   EngineConfig config;

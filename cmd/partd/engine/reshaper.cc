@@ -2,7 +2,18 @@
 
 #include <algorithm>
 
+#include "cmd/partd/engine/catalog.h"
+#include "cmd/partd/engine/health.h"
+#include "cmd/partd/engine/index/applier.h"
+#include "cmd/partd/engine/index/memtable.h"
+#include "cmd/partd/engine/log/checkpoints.h"
+#include "cmd/partd/engine/log/journal_queue.h"
+#include "cmd/partd/engine/log/log_reader.h"
+#include "cmd/partd/engine/log/quorum_logs.h"
+#include "cmd/partd/engine/log/quorum_tails.h"
+#include "cmd/partd/engine/log/segments.h"
 #include "lib/common/base/log.h"
+#include "lib/store/journal/journal.h"
 
 namespace cantle::store {
 
@@ -106,13 +117,13 @@ base::Status Reshaper::end_at(Log& log, const LogPoint& cut) {
   if (known != cut && !log.intact())
     return base::fail(Code::corrupt, "the log is damaged and may have lost the split or merge marker");
   if (known != cut) return base::fail(Code::not_found, "the log has no such block");
-  TRY(quorum_.commit_log(log.row().partition, cut.lsn));
+  TRY(quorum_.commit(log.row().partition, cut.lsn));
   if (q.tail().visible().lsn < cut.lsn || q.tail().visible().lsn < q.commit()) {
     if (q.tail().blocked()) return base::fail(Code::corrupt, "the log is damaged before the split or merge marker");
     return base::fail(later("the log is not yet visible up to the split or merge marker"));
   }
   if (log.end().lsn > q.tail().visible().lsn)
-    TRY(quorum_.truncate_log(log.row().partition, LogPoint(q.tail().visible()), nullptr));
+    TRY(quorum_.truncate(log.row().partition, LogPoint(q.tail().visible()), nullptr));
   if (!q.idle()) return base::fail(later("blocks after the split or merge marker are still being moved to the trash"));
   return ok();
 }

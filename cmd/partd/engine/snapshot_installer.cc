@@ -3,11 +3,21 @@
 #include <algorithm>
 #include <utility>
 
+#include "cmd/partd/engine/catalog.h"
+#include "cmd/partd/engine/health.h"
+#include "cmd/partd/engine/index/applier.h"
+#include "cmd/partd/engine/index/index_writer.h"
+#include "cmd/partd/engine/log/checkpoints.h"
+#include "cmd/partd/engine/log/deduplication.h"
+#include "cmd/partd/engine/log/journal_queue.h"
+#include "cmd/partd/engine/log/log_trash.h"
+#include "cmd/partd/engine/log/quorum_tails.h"
 #include "lib/common/base/check.h"
 #include "lib/common/base/log.h"
 #include "lib/common/base/testing.h"
 #include "lib/common/wire/block.h"
 #include "lib/store/index/content.h"
+#include "lib/store/journal/journal.h"
 
 namespace cantle::store {
 

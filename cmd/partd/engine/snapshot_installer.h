@@ -3,17 +3,8 @@
 
 #include <memory>
 
-#include "cmd/partd/engine/catalog.h"
 #include "cmd/partd/engine/environment.h"
-#include "cmd/partd/engine/health.h"
-#include "cmd/partd/engine/index/applier.h"
-#include "cmd/partd/engine/index/index_writer.h"
-#include "cmd/partd/engine/log/checkpoints.h"
-#include "cmd/partd/engine/log/deduplication.h"
-#include "cmd/partd/engine/log/journal_queue.h"
-#include "cmd/partd/engine/log/log_trash.h"
-#include "cmd/partd/engine/log/quorum_tails.h"
-#include "lib/store/journal/journal.h"
+#include "lib/common/model/messages/quorum_snapshot.h"
 
 namespace cantle::store {
 
@@ -34,7 +25,15 @@ class SnapshotInstaller {
         applier_(applier),
         checkpoints_(checkpoints) {}
 
+  // Stores a part in the new replica; durable when `done` is called. A part of another snapshot starts over, and one
+  // that is already stored is only confirmed. invalid: it does not follow the stored parts.
   base::Status refill(const model::PartitionId& partition, model::QuorumSnapshotPart part, Done done);
+  // Replaces the old replica with the new one in one transaction. The log begins after the snapshot's point, promises
+  // stay, and uncommitted blocks of the old log go to the trash. A replica that was not intact stays so until
+  // Tenures::mark_whole(), because it may have confirmed more than the snapshot has.
+  //   invalid      the snapshot is not complete
+  //   conflict     the local log must be kept, because it has a later epoch or more of the same one
+  //   unavailable  retry after retry_after_ms
   base::Status install(const model::PartitionId& partition, Done done);
 
  private:

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "cmd/partd/engine/catalog.h"
+#include "cmd/partd/engine/health.h"
 #include "lib/common/base/check.h"
 #include "lib/common/wire/block.h"
 #include "lib/store/index/scan.h"

@@ -7,11 +7,16 @@
 #include <optional>
 #include <vector>
 
-#include "cmd/partd/engine/catalog.h"
 #include "cmd/partd/engine/environment.h"
-#include "cmd/partd/engine/health.h"
+#include "lib/common/model/cut.h"
+#include "lib/common/model/messages/quorum_snapshot.h"
+#include "lib/store/index/rows.h"
 
 namespace cantle::store {
+
+constexpr size_t kSnapshotsMax = 4;                                 // open at once
+constexpr base::Duration kSnapshotIdle = std::chrono::seconds(10);  // a snapshot is closed this long after its last use
+constexpr base::Duration kSnapshotLog = std::chrono::seconds(60);   // the log after it is kept for longer
 
 // A snapshot that somebody pulls, part after part.
 struct OpenSnapshot {
@@ -37,10 +42,16 @@ class Snapshots {
  public:
   Snapshots(const Environment& env, Catalog& catalog, Health& health) : env_(env), catalog_(catalog), health_(health) {}
 
+  // Reads about `bytes` after `place` on a read thread. If place.snapshot is 0, opens a snapshot of the current index.
+  // The log outlasts the snapshot, so that the receiver can catch up from it.
+  //   not_found   no such replica, or the snapshot was closed; start again
+  //   overloaded  kSnapshotsMax are open, or the previous part is still being read
+  //   corrupt     the replica is not intact
   void read_snapshot(const model::PartitionId& partition, const model::SnapshotPlace& place, uint32_t bytes,
                      std::function<void(base::Result<model::QuorumSnapshotPart>)> done);
-  void expire_snapshots();
 
+  // For the other parts of the engine.
+  void expire_snapshots();
   const std::map<uint64_t, OpenSnapshot>& all() const { return snapshots_; }
 
  private:

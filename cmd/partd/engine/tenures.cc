@@ -3,11 +3,22 @@
 #include <algorithm>
 #include <utility>
 
+#include "cmd/partd/engine/catalog.h"
+#include "cmd/partd/engine/health.h"
+#include "cmd/partd/engine/index/applier.h"
+#include "cmd/partd/engine/index/index_writer.h"
+#include "cmd/partd/engine/index/readers.h"
+#include "cmd/partd/engine/log/change_log.h"
+#include "cmd/partd/engine/log/checkpoints.h"
+#include "cmd/partd/engine/log/journal_queue.h"
+#include "cmd/partd/engine/log/quorum_tails.h"
+#include "cmd/partd/engine/log/segments.h"
 #include "lib/common/base/check.h"
 #include "lib/common/base/log.h"
 #include "lib/common/base/testing.h"
 #include "lib/store/index/content.h"
 #include "lib/common/wire/block.h"
+#include "lib/store/journal/journal.h"
 
 namespace cantle::store {
 
@@ -44,6 +55,7 @@ base::Status Tenures::create(const TenureSpec& spec, Done done) {
     return base::fail(Code::exists, "the replica already exists on this server");
   if (!catalog_.mark_busy(spec.id.partition)) return busy_error();
   done = catalog_.unbusy(spec.id.partition, std::move(done));
+  if (spec.mode == LogMode::push) changes_.note_bypass(spec.id.partition, spec.table, spec.interval);
   Log* old = catalog_.find_log(spec.id.partition);
   if (old == nullptr) {
     if (const auto kept = aside_of(spec))
@@ -176,7 +188,7 @@ void Tenures::adopt(const TenureId& from, const TenureSpec& spec, Done done) {
         const auto log = std::make_shared<Log>(*row);
         catalog_.add_log(log);
         // The journal may still hold uncommitted blocks of the old replica.
-        if (log->quorum()) queue_.add_truncate(log, log->end(), nullptr);
+        if (log->quorum()) queue_.add_truncate(*log, log->end(), nullptr);
         catalog_.count_quorum_logs();
         checkpoints_.write_images_soon(done);
       });
@@ -278,7 +290,8 @@ base::Status Tenures::drop(const TenureId& id, Done done) {
   return ok();
 }  // NOLINT(clang-analyzer-cplusplus.NewDeleteLeaks): a function moved into a function is not lost
 
-base::Status Tenures::ingest(const TenureId& id, Engine::Chunk chunk, Done done) {
+base::Status Tenures::ingest(const TenureId& id, Chunk chunk, Done done) {
+  if (!chunk.records.empty()) done = changes_.bypassing(id.partition, std::move(done));
   Log* log = catalog_.find_log(id);
   if (log == nullptr) return no_tenure();
   if (health_.failed() || health_.closing() || !log->open())
@@ -296,7 +309,7 @@ base::Status Tenures::ingest(const TenureId& id, Engine::Chunk chunk, Done done)
     readers_.end_ingest();
     if (done) done(s);
   };
-  auto shared = std::make_shared<Engine::Chunk>(std::move(chunk));
+  auto shared = std::make_shared<Chunk>(std::move(chunk));
   if (log->indexed()) {
     ingest_now(id, std::move(shared), std::move(done));
     return ok();
@@ -308,7 +321,7 @@ base::Status Tenures::ingest(const TenureId& id, Engine::Chunk chunk, Done done)
   return ok();
 }
 
-void Tenures::ingest_now(const TenureId& id, std::shared_ptr<Engine::Chunk> chunk, Done done) {
+void Tenures::ingest_now(const TenureId& id, std::shared_ptr<Chunk> chunk, Done done) {
   struct Result {
     TenureRow row;
     std::map<model::ExtentId, ExtentRow> extents;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "cmd/partd/engine/index/readers.h"
 #include "cmd/partd/push/logic/hlc.h"
 #include "lib/common/model/expiry.h"
 #include "lib/common/model/map/table_config.h"
@@ -80,14 +81,14 @@ void Expiry::confirm(const std::string& table, model::Level level, const Rows& r
 // Several servers and requests can delete the same record at once, so only the tombstone's first arrival counts.
 void Expiry::count_push_expiries(store::Engine& engine, const model::ServerId& self) {
   const auto count = [this, &engine, self](const model::TableUuid& table, const model::PartitionId& partition,
-                                           const store::Engine::Offer& tombstone) {
+                                           const store::Offer& tombstone) {
     const auto map = tables_.by_uuid(table);
     const auto* p = map && !map->dropped ? map->find(tombstone.key) : nullptr;
     if (p == nullptr) return;
     const auto first =
         std::ranges::find_if(p->assignments, [](const auto& a) { return model::answers_reads(a.state); });
     if (first == p->assignments.end() || first->server != self) return;
-    if (const auto lacking = engine.lacking(partition, {tombstone})) push_removed_ += lacking->size();
+    if (const auto lacking = engine.readers().lacking(partition, {tombstone})) push_removed_ += lacking->size();
   };
   engine.on_push_expiry(lifetime_.guard(count));
 }

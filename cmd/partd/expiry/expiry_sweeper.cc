@@ -2,6 +2,10 @@
 
 #include <algorithm>
 
+#include "cmd/partd/engine/index/expiry_finder.h"
+#include "cmd/partd/engine/index/readers.h"
+#include "cmd/partd/engine/index/sweeper.h"
+#include "cmd/partd/engine/replicas.h"
 #include "lib/common/model/expiry.h"
 
 namespace cantle::partd {
@@ -14,10 +18,10 @@ constexpr uint64_t kDelayPerReplicaMs = 3000;
 
 // Pages come from the index. Leaves out the rows of a push replica that its memtable has already replaced.
 Expiry::Rows still_current(store::Engine& engine, const model::PartitionId& partition, Expiry::Rows rows) {
-  std::vector<store::Engine::Offer> offers;
+  std::vector<store::Offer> offers;
   offers.reserve(rows.size());
   for (const auto& row : rows) offers.push_back({row.key, model::expiry_version(row.version)});
-  const auto lacking = engine.lacking(partition, offers);
+  const auto lacking = engine.readers().lacking(partition, offers);
   if (!lacking) return rows;
   Expiry::Rows current;
   for (const auto i : *lacking) current.push_back(std::move(rows[i]));
@@ -38,14 +42,14 @@ void ExpirySweeper::stop() {
 
 void ExpirySweeper::report(model::StatusReply& reply) const {
   uint64_t with_ttl = 0;
-  for (const auto& [partition, expiring] : engine_.expiring()) with_ttl += expiring.count;
+  for (const auto& [partition, expiring] : engine_.sweeper().expiring()) with_ttl += expiring.count;
   reply.counts.push_back({"records_with_ttl", with_ttl});
   reply.counts.push_back({"records_expired", expiry_.removed()});
   reply.counts.push_back({"expiry_unindexed_extents", engine_.status().expiry_unindexed});
 }
 
 std::shared_ptr<ExpirySweeper::Job> ExpirySweeper::job_for(const model::PartitionId& partition) const {
-  const auto tenure = engine_.find(partition);
+  const auto tenure = engine_.replicas().find(partition);
   if (!tenure) return nullptr;
   const auto map = tables_.by_uuid(tenure->table);
   const auto* p = map && !map->dropped ? map->find(partition) : nullptr;
@@ -66,7 +70,7 @@ base::WallMs ExpirySweeper::cutoff(const Job& job) {
 
 void ExpirySweeper::tick() {
   decltype(jobs_) jobs;
-  const auto replicas = engine_.next_expiries();
+  const auto replicas = engine_.expiry_finder().next_expiries();
   for (const auto& [partition, due_ms] : replicas) {
     const auto job = job_for(partition);
     if (!job) continue;
@@ -89,12 +93,12 @@ void ExpirySweeper::read_next() {
   while (!queue_.empty() && queue_.front().expired()) queue_.pop_front();
   if (queue_.empty()) return remove_batch();
   const auto next = queue_.front().lock();
-  engine_.find_expired(
+  engine_.expiry_finder().find(
       next->partition, next->from, cutoff(*next),
-      lifetime_.guard([this](base::Result<store::Engine::SweepPage> page) { page_read(std::move(page)); }));
+      lifetime_.guard([this](base::Result<store::SweepPage> page) { page_read(std::move(page)); }));
 }
 
-void ExpirySweeper::page_read(base::Result<store::Engine::SweepPage> page) {
+void ExpirySweeper::page_read(base::Result<store::SweepPage> page) {
   const auto job = queue_.front().lock();
   queue_.pop_front();
   const bool small = page && page->next.empty() && page->rows.size() <= kSmallPageExpiries;

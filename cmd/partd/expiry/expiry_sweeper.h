@@ -11,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "cmd/partd/engine/index/sweeper.h"
 #include "cmd/partd/expiry/expiry.h"
 #include "lib/common/base/lifetime.h"
 
@@ -43,7 +44,7 @@ class ExpirySweeper {
   void tick();
   void enqueue(JobRef job);
   void read_next();
-  void page_read(base::Result<store::Engine::SweepPage> page);
+  void page_read(base::Result<store::SweepPage> page);
   void remove_batch();
   void page_done(const JobRef& ref, const base::Status& status);
 

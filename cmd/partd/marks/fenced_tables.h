@@ -3,6 +3,7 @@
 
 #include <map>
 
+#include "cmd/partd/engine/replicas.h"
 #include "cmd/partd/tables.h"
 #include "lib/common/model/fence.h"
 #include "lib/common/model/timeline.h"
@@ -18,7 +19,7 @@ inline std::map<model::TableUuid, bool> fence_states(store::Engine& engine, cons
     const bool logged = map->replication == model::Replication::quorum;
     if (logged && (replica.role != "leader" || replica.state != "serving")) continue;
     closed[map->table] |= model::is_closed(
-        model::effective_fence(logged ? engine.fence(replica.copy.partition) : 0, starts_closed(*map)));
+        model::effective_fence(logged ? engine.replicas().fence(replica.copy.partition) : 0, starts_closed(*map)));
   }
   return closed;
 }

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "cmd/partd/engine/index/pins.h"
+#include "cmd/partd/engine/replicas.h"
 #include "cmd/partd/marks/logic/reader_queue.h"
 #include "lib/common/model/fence.h"
 #include "lib/common/model/messages/mark_lapse.h"
@@ -121,10 +123,10 @@ std::optional<proto::marks::LeaderState> Holder::leader_state(const model::Parti
   const auto* r = quorum_.replicas.find(partition);
   if (r == nullptr || r->machine->parked() || !r->machine->may_read(loop_.refresh_now())) return std::nullopt;
   const auto& log = r->machine->log();
-  return proto::marks::LeaderState{log.end(),
-                                   model::effective_fence(engine_.fence(partition), r->machine->starts_closed()),
-                                   log.commit() == log.end().lsn && engine_.visible(partition) == log.end().lsn,
-                                   transactions_.has_write_locks(partition, keys)};
+  return proto::marks::LeaderState{
+      log.end(), model::effective_fence(engine_.replicas().fence(partition), r->machine->starts_closed()),
+      log.commit() == log.end().lsn && engine_.replicas().visible(partition) == log.end().lsn,
+      transactions_.has_write_locks(partition, keys)};
 }
 
 uint32_t Holder::needed_lapse_ms(const std::vector<model::PartitionId>& partitions) const {
@@ -138,7 +140,7 @@ uint32_t Holder::needed_lapse_ms(const std::vector<model::PartitionId>& partitio
 // A failure shows as a lapse of the quiet step.
 void Holder::raise_fence(const model::PartitionId& partition, const std::string& key, const Attempt& attempt) {
   auto* r = quorum_.replicas.find(partition);
-  if (r == nullptr || engine_.fence(partition) >= attempt.request.fence) return;
+  if (r == nullptr || engine_.replicas().fence(partition) >= attempt.request.fence) return;
   const auto record = model::fence_record(key.empty() ? std::string(1, '\0') : key, attempt.request.fence);
   quorum::LogStep log_step{key.size() + kFenceRecordBytes, attempt.hold.lapses_at()};
   log_step.evaluate = [record, views = std::vector<model::RecordView>()](proto::quorum::Judge& judge,
@@ -198,7 +200,7 @@ base::Status Holder::keep_snapshots(uint64_t id, const Attempt& attempt, model::
   TRY(scans_.make_room(
       attempt.principal, [this] { return engine_.status(); }, loop_.now()));
   const auto status = engine_.status();
-  TRY_ASSIGN(const auto pins, engine_.pin_together(attempt.partitions));
+  TRY_ASSIGN(const auto pins, engine_.pins().pin_together(attempt.partitions));
   // A time that is too far ahead does not raise the floor, and is then not used for the snapshots either.
   quorum_.hooks.raise_expiry_floor(attempt.expired_by.value_or(0));
   const auto as_of = std::min(attempt.expired_by.value_or(UINT64_MAX), quorum_.hooks.expiry_time());

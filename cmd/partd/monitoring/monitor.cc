@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "cmd/partd/engine/replicas.h"
 #include "cmd/partd/marks/fenced_tables.h"
 #include "cmd/partd/service.h"
 #include "cmd/partd/serving.h"
@@ -96,7 +97,7 @@ base::Status Monitor::start(const metrics::Flags& flags) {
 }
 
 std::optional<model::PartitionLoad> Monitor::describe(const model::PartitionId& partition) const {
-  const auto replica = service_.engine()->find(partition);
+  const auto replica = service_.engine()->replicas().find(partition);
   const auto map = replica ? service_.serving()->tables().by_uuid(replica->table) : nullptr;
   if (!map) return std::nullopt;
   auto keys = model::key_mapping(*map).describe(replica->interval);

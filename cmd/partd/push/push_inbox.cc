@@ -1,5 +1,7 @@
 #include "cmd/partd/push/push_inbox.h"
 
+#include "cmd/partd/engine/log/appender.h"
+#include "cmd/partd/engine/replicas.h"
 #include "lib/common/base/testing.h"
 #include "lib/common/wire/codec.h"
 
@@ -23,7 +25,8 @@ void PushInbox::perform(push::AppendReceived& e) {
   const auto& call = calls_.at(e.call);
   const size_t bytes = call.records.size();
   const bool may_wait = call.kind == Call::Kind::bulk && waiting_block_bytes_ + bytes <= kWaitingBlockBytesMax;
-  if (!may_wait || (waiting_blocks_.empty() && engine_.has_room(bytes))) return append_received(e.call, e.log);
+  if (!may_wait || (waiting_blocks_.empty() && engine_.appender().has_room(bytes)))
+    return append_received(e.call, e.log);
   waiting_blocks_.push_back({e.call, e.log, loop_.now() + kRoomWait, bytes});
   waiting_block_bytes_ += bytes;
   if (!room_timer_.active()) room_timer_.start(kRoomLook, kRoomLook);
@@ -33,7 +36,7 @@ void PushInbox::append_waiting() {
   const auto now = loop_.now();
   while (!waiting_blocks_.empty()) {
     const auto next = waiting_blocks_.front();
-    if (now < next.until && !engine_.has_room(next.bytes)) return;
+    if (now < next.until && !engine_.appender().has_room(next.bytes)) return;
     waiting_blocks_.pop_front();
     waiting_block_bytes_ -= next.bytes;
     append_received(next.call, next.log);
@@ -51,9 +54,9 @@ void PushInbox::append_received(push::CallId id, const model::PartitionId& log) 
     else
       input_(push::ReceivedAppended{id, base::fail(later(durable.error()))});
   };
-  auto lsn = engine_.append(log, std::exchange(call.records, {}), done);
+  auto lsn = engine_.appender().append(log, std::exchange(call.records, {}), done);
   if (!lsn) return input_(push::ReceivedAppended{id, base::fail(std::move(lsn).error())});
-  *point = *engine_.log_end(log);
+  *point = *engine_.replicas().log_end(log);
 }
 
 void PushInbox::perform(push::Answer& e) {

@@ -1,5 +1,7 @@
 #include "cmd/partd/push/push_replicas.h"
 
+#include "cmd/partd/engine/reshaper.h"
+#include "cmd/partd/engine/tenures.h"
 #include "lib/common/base/log.h"
 #include "lib/common/base/testing.h"
 
@@ -27,7 +29,7 @@ void PushReplicas::perform(push::Create& e) {
   store::TenureSpec spec{{partition, e.copy.assignment}, e.copy.table, e.copy.region, e.copy.interval};
   spec.expects_snapshot = e.expects_snapshot;
   spec.unverified = e.expects_snapshot;
-  const auto begun = storage_.engine().create(spec, done);
+  const auto begun = storage_.engine().tenures().create(spec, done);
   if (begun) return;
   if (begun.error().code == Code::exists) return input_(push::Created{partition, base::ok()});
   input_(push::Created{partition, base::fail(begun.error())});
@@ -41,7 +43,8 @@ void PushReplicas::perform(push::Divide& e) {
     CRASH_POINT("partd.divided");
     input_(push::Divided{parent, std::move(s)});
   };
-  const auto point = storage_.engine().divide(e.parent, e.attempt, e.point, child(e.low), child(e.high), done);
+  const auto point =
+      storage_.engine().reshaper().divide(e.parent, e.attempt, e.point, child(e.low), child(e.high), done);
   if (!point) run_.fail(base::Error(point.error()).wrap("splitting partition " + to_string(e.parent)));
 }
 
@@ -52,8 +55,8 @@ void PushReplicas::perform(push::Merge& e) {
              {"target", to_string(e.target.partition)},
              {"attempt", to_string(e.attempt)}});
   const auto done = [this, target = e.target.partition](base::Status s) { input_(push::Merged{target, std::move(s)}); };
-  const auto point = storage_.engine().merge_ends(e.low, e.high, e.attempt,
-                                                  {e.target.partition, e.target.region, e.target.assignment}, done);
+  const auto point = storage_.engine().reshaper().merge_ends(
+      e.low, e.high, e.attempt, {e.target.partition, e.target.region, e.target.assignment}, done);
   if (!point)
     run_.fail(base::Error(point.error()).wrap("merging partitions " + to_string(e.low) + " and " + to_string(e.high)));
 }
@@ -65,7 +68,7 @@ void PushReplicas::perform(push::SetAside& e) {
     CRASH_POINT("partd.set_aside");
     input_(push::SetAsideDone{assignment, std::move(s)});
   };
-  if (const auto begun = storage_.engine().set_aside({e.partition, e.assignment}, true, done); !begun)
+  if (const auto begun = storage_.engine().tenures().set_aside({e.partition, e.assignment}, true, done); !begun)
     input_(push::SetAsideDone{e.assignment, base::fail(begun.error())});
 }
 
@@ -76,7 +79,7 @@ void PushReplicas::perform(push::Drop& e) {
     CRASH_POINT("partd.dropped");
     input_(push::Dropped{assignment, std::move(s)});
   };
-  if (const auto begun = storage_.engine().drop({e.partition, e.assignment}, done); !begun)
+  if (const auto begun = storage_.engine().tenures().drop({e.partition, e.assignment}, done); !begun)
     input_(push::Dropped{e.assignment, base::fail(begun.error())});
 }
 
@@ -96,7 +99,7 @@ void PushReplicas::perform(push::MarkWhole& e) {
     if (!s)
       base::log(base::Level::warn, "mark-whole", {{"error", to_string(s.error())}});  // the next start heals again
   };
-  if (auto begun = storage_.engine().mark_whole({e.partition, e.assignment}, done); !begun) done(begun);
+  if (auto begun = storage_.engine().tenures().mark_whole({e.partition, e.assignment}, done); !begun) done(begun);
 }
 
 }  // namespace cantle::partd

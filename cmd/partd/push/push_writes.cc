@@ -1,5 +1,7 @@
 #include "cmd/partd/push/push_writes.h"
 
+#include "cmd/partd/engine/log/appender.h"
+#include "cmd/partd/engine/replicas.h"
 #include "lib/common/base/check.h"
 #include "lib/common/base/testing.h"
 #include "lib/common/model/expiry.h"
@@ -62,12 +64,12 @@ void PushWrites::perform(push::Append& e) {
     else
       input_(push::Appended{id, base::fail(later(durable.error()))});
   };
-  auto lsn = engine_.append(e.log, batch.payload, done);
+  auto lsn = engine_.appender().append(e.log, batch.payload, done);
   if (!lsn) {
     batch.refused = true;
     return input_(push::Appended{e.batch, base::fail(std::move(lsn).error())});
   }
-  *point = *engine_.log_end(e.log);
+  *point = *engine_.replicas().log_end(e.log);
 }
 
 void PushWrites::perform(push::Send& e) {

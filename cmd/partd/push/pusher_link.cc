@@ -1,5 +1,6 @@
 #include "cmd/partd/push/pusher_link.h"
 
+#include "cmd/partd/engine/replicas.h"
 #include "cmd/partd/tombstones/logic/opening.h"
 #include "lib/common/base/log.h"
 #include "lib/common/model/messages/methods.h"
@@ -76,7 +77,7 @@ void PusherLink::read_positions() {
   if (needed.empty()) return;
   positions_at_ = std::max(positions_at_, loop_.now() + kSweepPausePerReplica * std::ssize(needed));
   std::map<model::AssignmentId, store::TenureId> ids;
-  for (const auto& t : storage_.engine().tenures()) ids[t.id.assignment] = t.id;
+  for (const auto& t : storage_.engine().replicas().all()) ids[t.id.assignment] = t.id;
   for (const auto& [own, lsn] : needed)
     if (const auto it = ids.find(own); it != ids.end()) storage_.engine().set_needed(it->second, lsn);
 }
@@ -121,12 +122,12 @@ void PusherLink::serve_view(const rpc::Call& call, rpc::Responder responder) {
     file = encoded.file;
   }
   for (auto& h : view.held) {
-    const auto tenure = storage_.engine().find(store::TenureId{h.partition, h.assignment});
+    const auto tenure = storage_.engine().replicas().find(store::TenureId{h.partition, h.assignment});
     if (!tenure) continue;
     // Receivers take records at or below a horizon only from snapshots, so the log alone no longer fills a replica.
     h.hollow = tenure->hollow || !tenure->horizon.none();
     if (tenure->state != store::TenureState::live) continue;
-    const auto& state = storage_.engine().tombstone_state(h.partition);
+    const auto& state = storage_.engine().replicas().tombstone_state(h.partition);
     h.hollow = h.hollow || !state.floor.none();
     using proto::tombstones::Content;
     const auto intact = push_.machine().heal(h.partition) == 0 ? Content::complete : Content::restored;

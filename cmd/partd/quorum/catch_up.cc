@@ -3,6 +3,10 @@
 #include <algorithm>
 #include <functional>
 
+#include "cmd/partd/engine/log/log_reader.h"
+#include "cmd/partd/engine/log/quorum_logs.h"
+#include "cmd/partd/engine/snapshot_installer.h"
+#include "cmd/partd/engine/tenures.h"
 #include "lib/common/base/log.h"
 #include "lib/common/model/map/table_config.h"
 #include "lib/common/model/messages/methods.h"
@@ -41,9 +45,9 @@ void CatchUp::add_handlers(rpc::Server& server) {
 
 void CatchUp::perform(Replica& r, proto::quorum::FindPoint& e) {
   base::Result<model::LogPoint> found = base::fail(Code::unavailable, "the log position is not known yet");
-  if (const auto point = engine_.point_at(r.partition, e.lsn))
+  if (const auto point = engine_.log_reader().point_at(r.partition, e.lsn))
     found = *point;
-  else if (const auto blocks = engine_.read_log(r.partition, e.lsn, 1); !blocks)
+  else if (const auto blocks = engine_.log_reader().read_log(r.partition, e.lsn, 1); !blocks)
     found = base::fail(blocks.error());
   replicas_.run(r, [&](Out& out) { r.machine->point_found(loop_.now(), e.peer, e.epoch, e.generation, found, out); });
 }
@@ -93,7 +97,8 @@ void CatchUp::perform(Replica& r, proto::quorum::PullSnapshot& e) {
       else
         told(base::fail(status.error()));
     };
-    if (const auto begun = engine_.refill(partition, std::move(*part), put); !begun) told(base::fail(begun.error()));
+    if (const auto begun = engine_.installer().refill(partition, std::move(*part), put); !begun)
+      told(base::fail(begun.error()));
   });
 }
 
@@ -102,7 +107,7 @@ void CatchUp::perform(Replica& r, proto::quorum::InstallSnapshot&) {
     replicas_.run(id, [&](Replica& to, Out& out) {
       base::Result<proto::QuorumReplica::Rebuilt> rebuilt =
           base::fail(Code::unavailable, "the replica's log was removed");
-      const auto log = engine_.quorum_log(to.partition);
+      const auto log = engine_.quorum_logs().state(to.partition);
       if (!status)
         rebuilt = base::fail(status.error());
       else if (log)
@@ -110,14 +115,15 @@ void CatchUp::perform(Replica& r, proto::quorum::InstallSnapshot&) {
       to.machine->snapshot_installed(loop_.now(), std::move(rebuilt), out);
     });
   };
-  if (const auto begun = engine_.install(r.partition, done); !begun) loop_.defer([done, begun] { done(begun); });
+  if (const auto begun = engine_.installer().install(r.partition, done); !begun)
+    loop_.defer([done, begun] { done(begun); });
 }
 
 // --- blocks that cannot be read here ---------------------------------------------------------------
 
 // What is in the log, be it committed or not: whoever asks has had it, too.
 void CatchUp::serve_blocks(const Replica& r, const model::QuorumBlocks& message, const rpc::Responder& responder) {
-  auto blocks = engine_.read_gap(r.partition, message.gap);
+  auto blocks = engine_.log_reader().read_gap(r.partition, message.gap);
   if (!blocks) return responder.fail(blocks.error());
   base::log(base::Level::notice, "blocks",
             {{"partition", to_string(r.partition)},
@@ -131,12 +137,12 @@ void CatchUp::perform(Replica& r, proto::quorum::FetchBlocks& e) {
   const auto tell = [this, id = r.assignment, number = e.number](const base::Status& status) {
     replicas_.run(id, [&](Replica& to, Out& out) {
       base::Result<proto::QuorumReplica::Mended> mended = base::fail(Code::cancelled, "the replica's log was removed");
-      const auto log = engine_.quorum_log(to.partition);
+      const auto log = engine_.quorum_logs().state(to.partition);
       if (!status)
         mended = base::fail(status.error());
       else if (log)
-        mended =
-            proto::QuorumReplica::Mended{engine_.gap(to.partition), {log->end, log->commit, log->epochs, log->cuts}};
+        mended = proto::QuorumReplica::Mended{engine_.quorum_logs().gap(to.partition),
+                                              {log->end, log->commit, log->epochs, log->cuts}};
       to.machine->mended(loop_.now(), number, std::move(mended), out);
     });
   };
@@ -148,7 +154,7 @@ void CatchUp::perform(Replica& r, proto::quorum::FetchBlocks& e) {
       TRY_ASSIGN(const auto header, wire::decode_header(b.header));
       blocks.push_back({header, std::move(b.payload)});
     }
-    return engine_.mend(partition, gap, std::move(blocks), tell);
+    return engine_.quorum_logs().mend(partition, gap, std::move(blocks), tell);
   };
   transport_.call(e.from.server, kRpc.quorum_blocks,
                   model::QuorumBlocks{transport_.envelope(r, e.from.assignment), e.gap}, proto::quorum::kGapTimeout,
@@ -161,7 +167,8 @@ void CatchUp::perform(Replica& r, proto::quorum::FetchBlocks& e) {
 void CatchUp::serve_lend(const Replica& r, const model::QuorumLend& message, const rpc::Responder& responder) {
   const auto after = r.machine->may_lend(message);
   if (!after) return responder.fail(after.error());
-  auto behind = engine_.read_behind(r.partition, *after, std::min<size_t>(model::kLendBytes, transfer_bytes_));
+  auto behind =
+      engine_.log_reader().read_behind(r.partition, *after, std::min<size_t>(model::kLendBytes, transfer_bytes_));
   if (!behind) return responder.fail(behind.error());
   base::log(base::Level::notice, "lend",
             {{"partition", to_string(r.partition)},
@@ -198,7 +205,7 @@ void CatchUp::perform(Replica& r, proto::quorum::MarkWhole&) {
   const auto done = [this, id = r.assignment](const base::Status& status) {
     replicas_.run(id, [&](Replica& to, Out& out) { to.machine->marked_whole(loop_.now(), status, out); });
   };
-  if (const auto begun = engine_.mark_whole({r.partition, r.assignment}, done); !begun)
+  if (const auto begun = engine_.tenures().mark_whole({r.partition, r.assignment}, done); !begun)
     loop_.defer([done, begun] { done(begun); });
 }
 

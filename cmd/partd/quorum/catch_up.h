@@ -54,10 +54,15 @@ class CatchUp {
   DelayReports& reports_;
   uint32_t transfer_bytes_ = UINT32_MAX;
   proto::CopyThrottle throttle_;
-  SnapshotQueue snapshots_{loop_, engine_, throttle_};
+  SnapshotQueue snapshots_{loop_, engine_.snapshots(), throttle_};
   SnapshotPulls pulls_{loop_, transport_};
-  OldBlocks old_{
-      loop_, engine_, replicas_, transport_, reports_, throttle_, std::bind_front(&CatchUp::copy_rate, this)};
+  OldBlocks old_{loop_,
+                 engine_.log_reader(),
+                 replicas_,
+                 transport_,
+                 reports_,
+                 throttle_,
+                 std::bind_front(&CatchUp::copy_rate, this)};
 };
 
 }  // namespace cantle::partd::quorum

@@ -2,11 +2,14 @@
 
 #include <algorithm>
 
+#include "cmd/partd/engine/index/page_loader.h"
+#include "cmd/partd/engine/index/readers.h"
+
 namespace cantle::partd::quorum {
 
 bool ColdWrites::must_wait(const model::PartitionId& partition, std::span<const std::string_view> reads) const {
   return (count_ != 0 && queues_.contains(partition)) ||
-         std::ranges::any_of(reads, [&](std::string_view key) { return engine_.needs_disk(partition, key); });
+         std::ranges::any_of(reads, [&](std::string_view key) { return engine_.readers().needs_disk(partition, key); });
 }
 
 base::Status ColdWrites::add(const model::PartitionId& partition, std::span<const std::string_view> reads, size_t bytes,
@@ -21,7 +24,7 @@ base::Status ColdWrites::add(const model::PartitionId& partition, std::span<cons
   count_++;
   bytes_ += bytes;
   auto& write = queues_[partition].emplace_back(Write{false, bytes, std::move(go)});
-  engine_.load(partition, reads, lifetime_.guard([this, partition, &write] {
+  engine_.loader().load(partition, reads, lifetime_.guard([this, partition, &write] {
     write.loaded = true;
     release(partition);
   }));

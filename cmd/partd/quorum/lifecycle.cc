@@ -1,5 +1,9 @@
 #include "cmd/partd/quorum/lifecycle.h"
 
+#include "cmd/partd/engine/log/quorum_logs.h"
+#include "cmd/partd/engine/replicas.h"
+#include "cmd/partd/engine/reshaper.h"
+#include "cmd/partd/engine/tenures.h"
 #include "lib/common/base/log.h"
 #include "lib/common/base/testing.h"
 
@@ -15,11 +19,12 @@ constexpr base::Duration kPublishTimelinesEvery = std::chrono::seconds(1);
 void Lifecycle::tick() {
   perform(tables_.tick(loop_.now()));
   for (const auto& partition : tables_.lagging())
-    if (engine_.visible(partition).value != 0) perform(tables_.filled(partition));
+    if (engine_.replicas().visible(partition).value != 0) perform(tables_.filled(partition));
   if (loop_.now() < publish_at_) return;
   publish_timelines();
   for (const auto& [partition, r] : replicas_.all())
-    if (r->machine->log().epochs().size() > 1) r->machine->prune_epochs(engine_.oldest_epoch_start(partition));
+    if (r->machine->log().epochs().size() > 1)
+      r->machine->prune_epochs(engine_.replicas().oldest_epoch_start(partition));
 }
 
 // Records a timeline that began in a leader record. zkctl rebuild starts one there, because it cannot change maps. So
@@ -54,13 +59,13 @@ void Lifecycle::perform(Create& e) {
   store::TenureSpec spec{
       {e.copy.partition, e.copy.assignment}, e.copy.table, e.copy.region, e.copy.interval, store::LogMode::quorum};
   spec.whole = e.copy.whole;
-  const auto begun = engine_.create(spec, done);
+  const auto begun = engine_.tenures().create(spec, done);
   if (begun) return;
   loop_.defer([done, status = begun.error().code == Code::exists ? base::ok() : begun] { done(status); });
 }
 
 void Lifecycle::perform(Begin& e) {
-  const auto log = engine_.quorum_log(e.copy.partition);
+  const auto log = engine_.quorum_logs().state(e.copy.partition);
   if (!log) {
     base::log(Level::error, "replica",
               {{"partition", to_string(e.copy.partition)}, {"error", "the partition's log is not on this server"}});
@@ -80,8 +85,8 @@ void Lifecycle::perform(Begin& e) {
   self.commit = log->commit;
   self.epochs = log->epochs;
   self.cuts = log->cuts;
-  self.snapshot = engine_.refilled(e.copy.partition);
-  self.gap = engine_.gap(e.copy.partition);
+  self.snapshot = engine_.replicas().refilled(e.copy.partition);
+  self.gap = engine_.quorum_logs().gap(e.copy.partition);
   self.kept_room = &kept_room_;
   self.delays = &delays_;
   base::log(Level::info, "replica",
@@ -116,7 +121,8 @@ void Lifecycle::perform(Divide& e) {
   });
   const auto child = [](const Child& c) { return store::ChildSpec{c.partition, c.region, c.assignment}; };
   CRASH_POINT("partd.before_divide");
-  const auto at_point = engine_.divide_at(partition, e.cut, e.attempt, e.point, child(e.low), child(e.high), done);
+  const auto at_point =
+      engine_.reshaper().divide_at(partition, e.cut, e.attempt, e.point, child(e.low), child(e.high), done);
   if (!at_point) return loop_.defer([done, error = at_point.error()] { done(base::fail(error)); });
   base::log(Level::notice, "divide",
             {{"partition", to_string(partition)},
@@ -132,7 +138,7 @@ void Lifecycle::perform(Merge& e) {
     changed_();
   });
   CRASH_POINT("partd.before_merge");
-  const auto start = engine_.merge_at(
+  const auto start = engine_.reshaper().merge_at(
       {e.low, e.low_cut, e.high, e.high_cut, e.attempt, {e.target.partition, e.target.region, e.target.assignment}},
       done);
   if (!start) return loop_.defer([done, error = start.error()] { done(base::fail(error)); });
@@ -172,7 +178,7 @@ void Lifecycle::perform(SetAside& e) {
   const auto done = [](const base::Status& s) {
     if (!s) base::log(Level::error, "set-aside", {{"error", to_string(s.error())}});
   };
-  if (const auto begun = engine_.set_aside({e.partition, e.assignment}, e.whole, done); !begun) done(begun);
+  if (const auto begun = engine_.tenures().set_aside({e.partition, e.assignment}, e.whole, done); !begun) done(begun);
 }
 
 void Lifecycle::perform(Drop& e) {
@@ -182,7 +188,7 @@ void Lifecycle::perform(Drop& e) {
     CRASH_POINT("partd.quorum_dropped");
     perform(tables_.dropped(loop_.now(), assignment, status));
   };
-  if (const auto begun = engine_.drop({e.partition, e.assignment}, done); !begun)
+  if (const auto begun = engine_.tenures().drop({e.partition, e.assignment}, done); !begun)
     loop_.defer([done, begun] { done(begun.error().code == Code::not_found ? base::ok() : begun); });
 }
 

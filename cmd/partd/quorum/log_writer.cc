@@ -1,5 +1,7 @@
 #include "cmd/partd/quorum/log_writer.h"
 
+#include "cmd/partd/engine/log/quorum_logs.h"
+#include "cmd/partd/engine/replicas.h"
 #include "lib/common/base/check.h"
 #include "lib/common/base/log.h"
 #include "lib/common/base/testing.h"
@@ -11,7 +13,7 @@ using base::Code;
 base::Result<proto::quorum::Leader::Placed> LogWriter::build(const Replica& r, const proto::quorum::Build& e,
                                                              std::string payload) {
   r.store_footprint.prefetch();
-  if (engine_.log_end(r.partition)->lsn.next() != e.first)
+  if (engine_.replicas().log_end(r.partition)->lsn.next() != e.first)
     return base::fail(Code::unavailable, "the write was queued after one that the server could not store; retry");
   CRASH_POINT("partd.before_build");
   const auto done = [this, id = r.handle](const base::Result<model::LogPoint>& point) {
@@ -19,7 +21,8 @@ base::Result<proto::quorum::Leader::Placed> LogWriter::build(const Replica& r, c
     group_commit_.synced(loop_.now());
     if (point) durable(id, *point);
   };
-  TRY_ASSIGN(const auto header, engine_.build(r.partition, {e.kind, e.epoch, e.commit, true}, payload, done));
+  TRY_ASSIGN(const auto header,
+             engine_.quorum_logs().build(r.partition, {e.kind, e.epoch, e.commit, true}, payload, done));
   const proto::quorum::Leader::Placed placed{header.first, point_of(header), payload.size()};
   group_commit_.appended(loop_.now());
   group_commit_.note_block_size(payload.size());
@@ -46,11 +49,11 @@ void LogWriter::durable(ReplicaHandle id, const model::LogPoint& point) {
 void LogWriter::commit(const Replica& r, model::Lsn lsn) {
   CRASH_POINT("partd.commit");
   r.store_footprint.prefetch();
-  if (const auto done = engine_.commit(r.partition, lsn); !done)
+  if (const auto done = engine_.quorum_logs().commit(r.partition, lsn); !done)
     base::log(base::Level::error, "commit",
               {{"partition", to_string(r.partition)}, {"lsn", lsn.value}, {"error", to_string(done.error())}});
   r.store_footprint.clear();
-  engine_.footprint(r.partition, r.store_footprint);
+  engine_.quorum_logs().footprint(r.partition, r.store_footprint);
   r.machine_footprint.clear();
   r.machine->footprint(r.machine_footprint);
   r.machine_footprint.add(kept_[r].get());
@@ -86,14 +89,15 @@ void LogWriter::perform(Replica& r, proto::quorum::Take& e) {
       to.machine->durable(loop_.now(), out);
     });
   };
-  const auto taken = engine_.take(r.partition, block.header, std::move(block.payload), std::move(done),
-                                  e.urgent ? store::Sync::now : store::Sync::soon);
+  const auto taken = engine_.quorum_logs().take(r.partition, block.header, std::move(block.payload), std::move(done),
+                                                e.urgent ? store::Sync::now : store::Sync::soon);
   if (taken) return;
   base::log(
       base::Level::warn, "take",
       {{"partition", to_string(r.partition)}, {"lsn", block.header.first.value}, {"error", to_string(taken.error())}});
   replicas_.run(r, [&](Out& out) {
-    r.machine->take_failed(loop_.now(), engine_.log_end(r.partition).value_or(model::LogPoint{}), taken.error(), out);
+    r.machine->take_failed(loop_.now(), engine_.replicas().log_end(r.partition).value_or(model::LogPoint{}),
+                           taken.error(), out);
   });
 }
 
@@ -105,7 +109,7 @@ void LogWriter::perform(Replica& r, proto::quorum::Truncate& e) {
     CRASH_POINT("partd.truncated");
     replicas_.run(id, [&](Replica& to, Out& out) { to.machine->truncated(loop_.now(), status, out); });
   };
-  if (const auto asked = engine_.truncate(r.partition, e.keep, done); !asked)
+  if (const auto asked = engine_.quorum_logs().truncate(r.partition, e.keep, done); !asked)
     loop_.defer([done, asked] { done(asked); });
 }
 

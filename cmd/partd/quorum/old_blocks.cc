@@ -152,7 +152,7 @@ void OldBlocks::read(const model::AssignmentId& id, const model::PipeRelay& what
     if (h.last() > through) return;
     part->add(h, {wire::encode_pipe_block(part->message, bytes)});
   };
-  store::Engine::LocateBlock locate;
+  store::LogReader::LocateBlock locate;
   if (const auto* lane = transport_.links().large_lane(what.to.server);
       unchecked && lane != nullptr && lane->sends_files())
     locate = [part, through = what.through](const model::BlockHeader& h, const std::shared_ptr<store::File>& file,
@@ -183,7 +183,7 @@ void OldBlocks::read(const model::AssignmentId& id, const model::PipeRelay& what
         done(std::move(part->reply));
       });
   reading_++;
-  engine_.stream_log(what.envelope.partition, what.from, reserved.bytes, see, std::move(locate), send_all);
+  log_reader_.stream_log(what.envelope.partition, what.from, reserved.bytes, see, std::move(locate), send_all);
 }
 
 }  // namespace cantle::partd::quorum

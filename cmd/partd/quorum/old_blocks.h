@@ -10,7 +10,7 @@
 #include <map>
 #include <utility>
 
-#include "cmd/partd/engine/engine.h"
+#include "cmd/partd/engine/log/log_reader.h"
 #include "cmd/partd/quorum/delay_reports.h"
 #include "cmd/partd/quorum/logic/copy_throttle.h"
 #include "cmd/partd/quorum/transport.h"
@@ -31,10 +31,10 @@ class OldBlocks {
  public:
   // Bytes per second for the given assignment; 0 is no limit.
   using Rate = std::function<uint64_t(const Replica&, const model::AssignmentId&)>;
-  OldBlocks(io::Loop& loop, store::Engine& engine, ReplicaSet& replicas, Transport& transport, DelayReports& reports,
-            proto::CopyThrottle& throttle, Rate rate)
+  OldBlocks(io::Loop& loop, store::LogReader& log_reader, ReplicaSet& replicas, Transport& transport,
+            DelayReports& reports, proto::CopyThrottle& throttle, Rate rate)
       : loop_(loop),
-        engine_(engine),
+        log_reader_(log_reader),
         replicas_(replicas),
         transport_(transport),
         reports_(reports),
@@ -71,7 +71,7 @@ class OldBlocks {
   void read(const model::AssignmentId& id, const model::PipeRelay& what, bool unchecked, Sent done);
 
   io::Loop& loop_;
-  store::Engine& engine_;
+  store::LogReader& log_reader_;
   ReplicaSet& replicas_;
   Transport& transport_;
   DelayReports& reports_;

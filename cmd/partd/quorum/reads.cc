@@ -2,7 +2,10 @@
 
 #include <algorithm>
 
+#include "cmd/partd/engine/index/page_loader.h"
+#include "cmd/partd/engine/index/readers.h"
 #include "cmd/partd/engine/log/txn_entries.h"
+#include "cmd/partd/engine/replicas.h"
 #include "cmd/partd/quorum/write_locks.h"
 #include "lib/common/model/default_levels.h"
 #include "lib/common/model/fence.h"
@@ -27,19 +30,19 @@ static base::Status refuse_between_instants() {
 }
 
 base::Status Reads::require_instant(const Replica& r) const {
-  return model::is_between_instants(engine_.fence(r.partition)) ? refuse_between_instants() : base::ok();
+  return model::is_between_instants(engine_.replicas().fence(r.partition)) ? refuse_between_instants() : base::ok();
 }
 
 // What is committed, and answered, must be seen: the overlay may be behind while it is full.
 base::Status Reads::may_read(const Replica& r, base::Instant now) const {
   TRY(r.machine->may_read(now));
-  if (engine_.visible(r.partition) >= r.machine->log().commit()) return base::ok();
+  if (engine_.replicas().visible(r.partition) >= r.machine->log().commit()) return base::ok();
   base::Error full(Code::overloaded, "the index has not applied all committed writes; retry later");
   full.retry_after_ms = proto::quorum_tables::kRetryAfterMs;
   return base::fail(full);
 }
 
-model::Lsn Reads::visible(const Replica& r) const { return r.machine->shown(engine_.visible(r.partition)); }
+model::Lsn Reads::visible(const Replica& r) const { return r.machine->shown(engine_.replicas().visible(r.partition)); }
 
 // A leader that takes over, or is parked for a split, will soon answer; one whose lease is over may be none any more.
 void Reads::refuse_read(const Replica& r, const base::Error& error, const ClientCall& call,
@@ -213,13 +216,14 @@ void Reads::get(wire::GetView request, std::string_view params, rpc::Responder r
   }
   responder.set_partition(r->partition);
   Answering a{r->assignment, model::is_linearizable(level), visible(*r), *may, std::move(responder), as_of};
-  if (engine_.needs_disk(r->partition, request.key))
+  if (engine_.readers().needs_disk(r->partition, request.key))
     return get_from_disk(std::move(a), r->partition, request.key, params);
-  if (hooks_.get_on_loop()) return answer_get(a, r, request.key, params, engine_.get(r->partition, request.key));
-  engine_.get_async(
+  if (hooks_.get_on_loop())
+    return answer_get(a, r, request.key, params, engine_.readers().get(r->partition, request.key));
+  engine_.loader().get_async(
       r->partition, request.key,
       lifetime_.guard([this, a = std::move(a), key = std::string(request.key),
-                       kept = std::string(params)](const base::Result<std::optional<store::Engine::Fetched>>& found) {
+                       kept = std::string(params)](const base::Result<std::optional<store::Fetched>>& found) {
         answer_get(a, replicas_.find(a.replica), key, kept, found);
       }));
 }
@@ -232,9 +236,10 @@ void Reads::get_from_disk(Answering&& a, const model::PartitionId& partition, st
   copies.append(key).append(params);
   auto answer = [this, a = std::move(a), partition, copies = std::move(copies), key_size = key.size()] {
     const std::string_view both = copies, kept_key = both.substr(0, key_size);
-    answer_get(a, replicas_.find(a.replica), kept_key, both.substr(key_size), engine_.get(partition, kept_key));
+    answer_get(a, replicas_.find(a.replica), kept_key, both.substr(key_size),
+               engine_.readers().get(partition, kept_key));
   };
-  engine_.load_for_get(partition, key, lifetime_.guard(std::move(answer)));
+  engine_.loader().load_for_get(partition, key, lifetime_.guard(std::move(answer)));
 }
 
 void Reads::scan(const model::ScanRequest& request, const proto::quorum::KeyRange& range, std::string_view params,
@@ -272,15 +277,16 @@ void Reads::scan(const model::ScanRequest& request, const proto::quorum::KeyRang
     auto keys = range;
     keys.routing_keys = keys.routing_keys.intersect(place.interval);
     if (engine_.txn_entries().empty() || keys.routing_keys.empty() || write_locks(r->partition, keys).empty())
-      place.unlocked_at = engine_.visible(r->partition);
+      place.unlocked_at = engine_.replicas().visible(r->partition);
   }
   if (model::is_linearizable(request.level))
     place.may_answer = [this, alive = lifetime_.token(), id = r->assignment, instant,
-                        fence = engine_.fence(r->partition)]() -> base::Status {
+                        fence = engine_.replicas().fence(r->partition)]() -> base::Status {
       auto* replica = alive ? replicas_.find(id) : nullptr;
       if (replica == nullptr) return base::fail(Code::unavailable, "the replica was removed");
       // A mirror may have written while the page was read.
-      if (const auto now = engine_.fence(replica->partition); instant && now != fence && model::is_mirror_fence(now))
+      if (const auto now = engine_.replicas().fence(replica->partition);
+          instant && now != fence && model::is_mirror_fence(now))
         return refuse_between_instants();
       return replica->machine->may_read(loop_.refresh_now());
     };

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "cmd/partd/engine/engine.h"
+#include "cmd/partd/engine/snapshots.h"
 #include "lib/common/model/messages/methods.h"
 
 namespace cantle::partd::quorum {

@@ -47,8 +47,8 @@ void SnapshotQueue::read(const Request& request, const proto::CopyThrottle::Gran
       request.responder.fail(part.error());
     dispatch();
   });
-  engine_.read_snapshot(request.message.envelope.partition, request.message.place, static_cast<uint32_t>(grant.bytes),
-                        done);
+  snapshots_.read_snapshot(request.message.envelope.partition, request.message.place,
+                           static_cast<uint32_t>(grant.bytes), done);
 }
 
 }  // namespace cantle::partd

@@ -8,7 +8,7 @@
 
 #include <list>
 
-#include "cmd/partd/engine/engine.h"
+#include "cmd/partd/engine/snapshots.h"
 #include "cmd/partd/quorum/logic/copy_throttle.h"
 #include "lib/common/base/lifetime.h"
 #include "lib/common/io/timer.h"
@@ -19,8 +19,8 @@ namespace cantle::partd {
 
 class SnapshotQueue {
  public:
-  SnapshotQueue(io::Loop& loop, store::Engine& engine, proto::CopyThrottle& throttle)
-      : loop_(loop), engine_(engine), throttle_(throttle), timer_(loop, [this] { dispatch(); }) {}
+  SnapshotQueue(io::Loop& loop, store::Snapshots& snapshots, proto::CopyThrottle& throttle)
+      : loop_(loop), snapshots_(snapshots), throttle_(throttle), timer_(loop, [this] { dispatch(); }) {}
 
   // `rate`: bytes per second; 0 is no limit.
   void add(model::QuorumSnapshot message, uint64_t rate, rpc::Responder responder);
@@ -40,7 +40,7 @@ class SnapshotQueue {
   void read(const Request& request, const proto::CopyThrottle::Grant& grant);
 
   io::Loop& loop_;
-  store::Engine& engine_;
+  store::Snapshots& snapshots_;
   proto::CopyThrottle& throttle_;
   io::Timer timer_;
   std::list<Request> waiting_;

@@ -21,10 +21,10 @@ bool needs_no_space(const wire::WriteRequest& request) {
 
 }  // namespace
 
-base::Status check_space(const store::Engine& engine, const QuorumHooks& hooks, const model::Partition& partition,
+base::Status check_space(const store::Appender& appender, const QuorumHooks& hooks, const model::Partition& partition,
                          const wire::WriteRequest& request) {
   if (needs_no_space(request)) return base::ok();
-  if (const auto own = engine.can_append(partition.id); !own && own.error().code == base::Code::read_only)
+  if (const auto own = appender.can_append(partition.id); !own && own.error().code == base::Code::read_only)
     return refuse_as_full("the leader is read-only: " + own.error().text, own.error().text);
   return check_majority_space(hooks, partition, request);
 }

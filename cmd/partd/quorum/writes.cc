@@ -3,7 +3,13 @@
 #include <algorithm>
 #include <iterator>
 
+#include "cmd/partd/engine/index/expiry_finder.h"
+#include "cmd/partd/engine/index/readers.h"
+#include "cmd/partd/engine/index/sweeper.h"
+#include "cmd/partd/engine/log/deduplication.h"
+#include "cmd/partd/engine/log/quorum_logs.h"
 #include "cmd/partd/engine/log/txn_entries.h"
+#include "cmd/partd/engine/replicas.h"
 #include "cmd/partd/quorum/logic/claims.h"
 #include "cmd/partd/quorum/space_check.h"
 #include "cmd/partd/requests/principal.h"
@@ -77,7 +83,7 @@ void Writes::write(wire::WriteRequest& request, std::string_view method, rpc::Re
     const auto room = router_.leader_known(*r) ? base::ok() : check_majority_space(hooks_, *where.partition, request);
     return room ? router_.not_leader(r->partition, may.error(), call, responder) : responder.fail(room.error());
   }
-  if (const auto room = check_space(engine_, hooks_, *where.partition, request); !room)
+  if (const auto room = check_space(engine_.appender(), hooks_, *where.partition, request); !room)
     return responder.fail(room.error());
   if (!loaded && waits_for_disk(*r, request, method, responder)) return;
   responder.set_partition(r->partition);
@@ -180,7 +186,7 @@ void Writes::update_throttle(Replica& r) {
     for (const auto& batch : b->batches) unbuilt += batch.payload.size();
     held = b->held;
   }
-  r.machine->throttle(held || engine_.overloaded(r.partition, unbuilt));
+  r.machine->throttle(held || engine_.quorum_logs().overloaded(r.partition, unbuilt));
 }
 
 void Writes::hold(Replica& r, bool held) {
@@ -213,22 +219,22 @@ Writes::Batching& Writes::batching(const Replica& r) {
   proto::quorum::CommittedState state;
   state.value = [this,
                  id = r.partition](std::string_view key) -> base::Result<std::optional<proto::quorum::HeldValue>> {
-    TRY_ASSIGN(const auto found, engine_.get(id, key));
+    TRY_ASSIGN(const auto found, engine_.readers().get(id, key));
     if (!found || found->deleted) return std::optional<proto::quorum::HeldValue>();
     return proto::quorum::HeldValue{found->version, found->value, found->expires_ms};
   };
-  state.series = [this, id = r.partition](uint64_t client) { return engine_.series(id, client); };
-  state.log_time = [this, id = r.partition] { return engine_.log_time_ms(id); };
+  state.series = [this, id = r.partition](uint64_t client) { return engine_.deduplication().series(id, client); };
+  state.log_time = [this, id = r.partition] { return engine_.replicas().log_time_ms(id); };
   state.wall_time = hooks_.expiry_time;
   state.locks = [&entries = engine_.txn_entries(), id = r.partition](std::string_view key) {
     return entries.locks(id, key);
   };
   state.fence = [this, id = r.partition, machine = r.machine.get()] {
-    return model::effective_fence(engine_.fence(id), machine->starts_closed());
+    return model::effective_fence(engine_.replicas().fence(id), machine->starts_closed());
   };
   state.last_write = [this, id = r.partition](std::string_view key) -> base::Result<model::Lsn> {
-    TRY_ASSIGN(const auto found, engine_.get(id, key));
-    return found ? model::quorum_lsn(found->version) : engine_.erased_through(id);
+    TRY_ASSIGN(const auto found, engine_.readers().get(id, key));
+    return found ? model::quorum_lsn(found->version) : engine_.sweeper().erased_through(id);
   };
   state.partition = r.partition;
   state.is_redis_table = [this, table = r.name] {
@@ -241,7 +247,7 @@ Writes::Batching& Writes::batching(const Replica& r) {
   };
   state.stamp_issued = hooks_.stamp_issued;
   state.may_have_expired = [this, id = r.partition](std::string_view key) {
-    return engine_.may_have_expired(id, key, hooks_.expiry_time());
+    return engine_.expiry_finder().may_have_expired(id, key, hooks_.expiry_time());
   };
   entry = std::make_unique<Batching>(std::move(state));
   return *entry;
@@ -249,7 +255,7 @@ Writes::Batching& Writes::batching(const Replica& r) {
 
 proto::quorum::Judge& Writes::judge(const Replica& r) {
   auto& found = batching(r).judge;
-  if (const auto visible = engine_.visible(r.partition); visible != found.shown()) found.committed(visible);
+  if (const auto visible = engine_.replicas().visible(r.partition); visible != found.shown()) found.committed(visible);
   return found;
 }
 

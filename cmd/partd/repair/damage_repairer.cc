@@ -4,6 +4,8 @@
 #include <set>
 #include <utility>
 
+#include "cmd/partd/engine/index/index_integrity.h"
+#include "cmd/partd/engine/replicas.h"
 #include "cmd/partd/repair/logic/gap_repair.h"
 #include "lib/common/base/log.h"
 
@@ -41,7 +43,7 @@ DamageRepairer::DamageRepairer(io::Loop& loop, store::Engine& engine, ReplicaAcc
 
 void DamageRepairer::poll() {
   std::set<Key> damaged;
-  for (const auto& damage : engine_.damaged()) damaged.emplace(damage.partition, damage.interval);
+  for (const auto& damage : engine_.integrity().damaged()) damaged.emplace(damage.partition, damage.interval);
   std::erase_if(gaps_, [&](const auto& gap) { return gap.second.waiters.empty() && !damaged.contains(gap.first); });
   // Longest overdue first, so that ranges that keep failing do not starve the others.
   std::multimap<base::Instant, Key> due;
@@ -82,7 +84,7 @@ void DamageRepairer::repair_gap(const model::PartitionId& partition, const model
 void DamageRepairer::start(const Key& key, bool accept_loss) {
   const auto replica = access_.find(key.first);
   if (!replica) return finish(key, {not_yet(key.second, replica.error().text)});
-  const auto lsn = engine_.visible(key.first);
+  const auto lsn = engine_.replicas().visible(key.first);
   const auto machine = std::make_shared<repair::GapRepair>(*replica, key.second.intersect(replica->interval), lsn,
                                                            accept_loss, loop_.now());
   access_.run(machine, [this, key, machine, lsn](uint64_t sent) {
@@ -134,7 +136,7 @@ void DamageRepairer::report(model::StatusReply& status) const {
   status.counts.push_back({"damage_repaired", repaired_});
   status.counts.push_back({"damage_discarded", lost_});
   std::set<model::PartitionId> reported;
-  for (const auto& damage : engine_.damaged()) {
+  for (const auto& damage : engine_.integrity().damaged()) {
     if (!reported.insert(damage.partition).second) continue;
     const auto replica = access_.find(damage.partition);
     if (!replica) continue;

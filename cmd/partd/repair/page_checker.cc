@@ -1,5 +1,7 @@
 #include "cmd/partd/repair/page_checker.h"
 
+#include "cmd/partd/engine/index/readers.h"
+#include "cmd/partd/engine/replicas.h"
 #include "lib/common/base/bytes.h"
 #include "lib/common/base/log.h"
 
@@ -71,7 +73,7 @@ void PageChecker::check_gap(const JobPtr& job, const model::Interval& gap) {
 
 void PageChecker::compare(const JobPtr& job, repair::Page page) {
   // Tombstones may have been collected while the page was read.
-  if (const auto tenure = engine_.find(job->replica.partition)) job->replica.horizon = tenure->horizon;
+  if (const auto tenure = engine_.replicas().find(job->replica.partition)) job->replica.horizon = tenure->horizon;
   const auto machine = std::make_shared<repair::Comparison>(job->replica, std::move(page), loop_.now());
   access_.run(machine, [this, job, machine](uint64_t sent) {
     job->cover(machine->page());
@@ -85,9 +87,9 @@ void PageChecker::compare(const JobPtr& job, repair::Page page) {
 void PageChecker::await_replication(const JobPtr& job) {
   auto& rows = job->differences.newer;
   if (job->replica.quorum || rows.empty()) return copy(job);
-  std::vector<store::Engine::Offer> offers;
+  std::vector<store::Offer> offers;
   for (const auto& row : rows) offers.push_back({row.key, row.version});
-  const auto lacking = engine_.lacking(job->replica.partition, offers);
+  const auto lacking = engine_.readers().lacking(job->replica.partition, offers);
   if (!lacking) return job->done(base::fail(Code::unavailable, lacking.error().text));
   repair::Rows rest;
   for (const auto i : *lacking) rest.push_back(std::move(rows[i]));

@@ -3,6 +3,11 @@
 #include <set>
 #include <utility>
 
+#include "cmd/partd/engine/index/index_integrity.h"
+#include "cmd/partd/engine/index/readers.h"
+#include "cmd/partd/engine/index/sweeper.h"
+#include "cmd/partd/engine/log/quorum_logs.h"
+#include "cmd/partd/engine/replicas.h"
 #include "cmd/partd/push/logic/hlc.h"
 #include "lib/common/model/expiry.h"
 #include "lib/common/model/messages/methods.h"
@@ -20,7 +25,7 @@ constexpr base::Duration kPeerTimeout = std::chrono::seconds(2);
 // Larger than any requester's page, so that a few extra rows do not cost a round trip.
 constexpr PageSize kPeerPage{2 * kCheckPage.records, 2 * kCheckPage.bytes};
 
-repair::Page page_of(model::Interval range, store::Engine::ScanRows scanned) {
+repair::Page page_of(model::Interval range, store::ScanRows scanned) {
   repair::Page page{std::move(range), {}, std::nullopt, scanned.end.at};
   if (scanned.end.more && page.range.contains(scanned.end.resume)) page.range.end = scanned.end.resume;
   page.rows.reserve(scanned.rows.size());
@@ -38,7 +43,7 @@ ReplicaAccess::ReplicaAccess(RepairParts parts)
       }) {}
 
 base::Result<repair::Replica> ReplicaAccess::find(const model::PartitionId& partition) const {
-  const auto tenure = parts_.engine.find(partition);
+  const auto tenure = parts_.engine.replicas().find(partition);
   if (!tenure) return base::fail(Code::stale_route, "this server has no replica of the partition");
   const auto map = parts_.map(tenure->table);
   if (!map || map->dropped) return base::fail(Code::unavailable, "this server does not have the table's partition map");
@@ -52,7 +57,7 @@ base::Result<repair::Replica> ReplicaAccess::find(const model::PartitionId& part
   replica.quorum = map->replication == model::Replication::quorum;
   replica.complete = tenure->whole && model::answers_reads(own->state);
   replica.horizon = tenure->horizon;
-  replica.visible = parts_.engine.visible(partition);
+  replica.visible = parts_.engine.replicas().visible(partition);
   std::set<uint32_t> slots;
   for (const auto& a : p->assignments) {
     if (!model::answers_reads(a.state) && proto::push::adds_slot(*p, a.id)) continue;
@@ -67,7 +72,7 @@ base::Result<repair::Replica> ReplicaAccess::find(const model::PartitionId& part
 std::optional<model::Interval> ReplicaAccess::first_gap(const model::PartitionId& partition,
                                                         const model::Interval& range) const {
   std::optional<model::Interval> first;
-  for (const auto& damage : parts_.engine.damaged())
+  for (const auto& damage : parts_.engine.integrity().damaged())
     if (damage.partition == partition && !damage.interval.intersect(range).empty() &&
         (!first || damage.interval < *first))
       first = damage.interval;
@@ -76,7 +81,7 @@ std::optional<model::Interval> ReplicaAccess::first_gap(const model::PartitionId
 
 model::Epoch ReplicaAccess::epoch_at(const model::PartitionId& partition, model::Lsn lsn) const {
   model::Epoch epoch;
-  if (const auto log = parts_.engine.quorum_log(partition))
+  if (const auto log = parts_.engine.quorum_logs().state(partition))
     for (const auto& start : log->epochs)
       if (start.first <= lsn) epoch = start.epoch;
   return epoch;
@@ -86,7 +91,7 @@ void ReplicaAccess::read(const model::PartitionId& partition, const model::Inter
                          PageRead done) {
   const auto gap = first_gap(partition, range);
   if (gap && gap->contains(range.begin))
-    return done(repair::Page{range.intersect(*gap), {}, gap, parts_.engine.visible(partition)});
+    return done(repair::Page{range.intersect(*gap), {}, gap, parts_.engine.replicas().visible(partition)});
   const model::Interval intact{range.begin, gap ? gap->begin : range.end};
   store::ScanRange scan;
   scan.from = intact.begin;
@@ -94,17 +99,17 @@ void ReplicaAccess::read(const model::PartitionId& partition, const model::Inter
   scan.tombstones = true;
   scan.records_max = size.records;
   scan.bytes_max = size.bytes;
-  parts_.engine.scan_async(partition, scan,
-                           lifetime_.guard([this, partition, intact, size,
-                                            done = std::move(done)](base::Result<store::Engine::ScanRows> scanned) {
-                             if (scanned) return done(page_of(intact, std::move(*scanned)));
-                             if (first_gap(partition, intact)) return read(partition, intact, size, done);
-                             done(base::fail(Code::unavailable, scanned.error().text));
-                           }));
+  parts_.engine.readers().scan_async(
+      partition, scan,
+      lifetime_.guard([this, partition, intact, size, done = std::move(done)](base::Result<store::ScanRows> scanned) {
+        if (scanned) return done(page_of(intact, std::move(*scanned)));
+        if (first_gap(partition, intact)) return read(partition, intact, size, done);
+        done(base::fail(Code::unavailable, scanned.error().text));
+      }));
 }
 
 void ReplicaAccess::write(const repair::Replica& replica, const std::optional<model::Interval>& gap,
-                          const repair::Rows& rows, store::Engine::Done done) {
+                          const repair::Rows& rows, store::Done done) {
   std::string records;
   model::Version newest;
   for (const auto& r : rows) {
@@ -118,22 +123,22 @@ void ReplicaAccess::write(const repair::Replica& replica, const std::optional<mo
     parts_.version_seen(newest);
   }
   // Draining first keeps the index from holding a record past its applied LSN.
-  parts_.engine.drain(lifetime_.guard([this, replica, gap, records = std::move(records),
-                                       done = std::move(done)](base::Status status) mutable {
-    const auto erased = parts_.engine.erased_through(replica.partition, gap.value_or(replica.interval));
-    if (status && replica.quorum && erased > replica.visible)
-      status = base::fail(Code::unavailable, "tombstones were collected during the repair; retry");
-    const model::Interval no_keys{"-", "-"};
-    if (status)
-      status =
-          parts_.engine.replace(replica.partition, gap.value_or(no_keys), std::move(records), lifetime_.guard(done));
-    if (!status) done(status);
-  }));
+  parts_.engine.drain(lifetime_.guard(
+      [this, replica, gap, records = std::move(records), done = std::move(done)](base::Status status) mutable {
+        const auto erased = parts_.engine.sweeper().erased_through(replica.partition, gap.value_or(replica.interval));
+        if (status && replica.quorum && erased > replica.visible)
+          status = base::fail(Code::unavailable, "tombstones were collected during the repair; retry");
+        const model::Interval no_keys{"-", "-"};
+        if (status)
+          status = parts_.engine.integrity().replace(replica.partition, gap.value_or(no_keys), std::move(records),
+                                                     lifetime_.guard(done));
+        if (!status) done(status);
+      }));
 }
 
 // The first announcement survives a crash during the write. The second is for a backup that has scanned in between.
 void ReplicaAccess::write_change(const repair::Replica& replica, const std::optional<model::Interval>& gap,
-                                 repair::Rows rows, store::Engine::Done done) {
+                                 repair::Rows rows, store::Done done) {
   if (!replica.quorum || !parts_.announce_change) return write(replica, gap, rows, std::move(done));
   const auto written = [this, table = replica.table, done](const base::Status& stored) {
     if (!stored) return done(stored);
@@ -165,7 +170,7 @@ void ReplicaAccess::step(const std::shared_ptr<Running>& running, repair::Input 
   auto& exchange = *running->exchange;
   if (exchange.done()) return;
   const auto& replica = exchange.replica();
-  auto asks = exchange.step({parts_.loop.now(), parts_.engine.visible(replica.partition)}, std::move(input));
+  auto asks = exchange.step({parts_.loop.now(), parts_.engine.replicas().visible(replica.partition)}, std::move(input));
   if (exchange.done()) {
     bytes_sent_ += running->bytes;
     return running->done(running->bytes);
@@ -194,10 +199,10 @@ void ReplicaAccess::serve_read(const rpc::Call& call, const rpc::Responder& resp
   if (!replica) return responder.fail(replica.error());
   if (range.empty() || !replica->interval.contains(range))
     return responder.fail({Code::invalid, "the range is empty or outside the partition"});
-  if (replica->quorum && parts_.engine.visible(request->partition) < request->lsn)
+  if (replica->quorum && parts_.engine.replicas().visible(request->partition) < request->lsn)
     return responder.fail({Code::catching_up, "the replica has not reached LSN " + to_string(request->lsn)});
   if (replica->quorum && request->lsn.value != 0 &&
-      (request->epoch.value == 0 || request->lsn < parts_.engine.oldest_epoch_start(request->partition)))
+      (request->epoch.value == 0 || request->lsn < parts_.engine.replicas().oldest_epoch_start(request->partition)))
     return responder.fail({Code::unavailable, "LSN " + to_string(request->lsn) + " is too old to compare; retry"});
   // A replica that a forced recovery left out has committed writes that the others have discarded.
   if (epoch_at(request->partition, request->lsn) != request->epoch)

@@ -32,7 +32,7 @@ struct RepairParts {
   std::function<base::WallMs()> version_limit;
   std::function<bool()> congested{};  // clients are waiting for this server
   // Makes the next backup of this table scan it. See `regions` in lib/design/coordination.md.
-  std::function<void(const std::string& table, store::Engine::Done)> announce_change{};
+  std::function<void(const std::string& table, store::Done)> announce_change{};
 };
 
 struct PageSize {
@@ -59,11 +59,11 @@ class ReplicaAccess {
   // Stores rows from peers. With `gap`, they replace that damaged range.
   // unavailable: a row may have been deleted since find() returned `replica`, and its tombstone erased.
   void write(const repair::Replica& replica, const std::optional<model::Interval>& gap, const repair::Rows& rows,
-             store::Engine::Done done);
+             store::Done done);
   // write(), for a repair that changes which records a read finds. Such a change is in no log, so for a quorum table it
   // is announced to incremental backups. unavailable: the coordination service did not take the announcement.
   void write_change(const repair::Replica& replica, const std::optional<model::Interval>& gap, repair::Rows rows,
-                    store::Engine::Done done);
+                    store::Done done);
   // Runs the exchange to its end; `done` gets the bytes sent in both directions.
   void run(std::shared_ptr<repair::Exchange> exchange, std::function<void(uint64_t)> done);
   void after_tick(std::function<void()> fn);

@@ -1,5 +1,7 @@
 #include "cmd/partd/repair/scrubber.h"
 
+#include "cmd/partd/engine/index/readers.h"
+#include "cmd/partd/engine/replicas.h"
 #include "lib/common/base/bytes.h"
 #include "lib/common/base/log.h"
 #include "lib/common/wire/codec.h"
@@ -50,9 +52,9 @@ Scrubber::Scrubber(const RepairParts& parts, PageChecker& checker, repair::Scrub
 void Scrubber::measure() {
   measure_at_ = loop_.now() + kScrubMeasureEvery;
   uint64_t bytes = 0, records = 0;
-  for (const auto& tenure : engine_.tenures()) {
+  for (const auto& tenure : engine_.replicas().all()) {
     if (tenure.state != store::TenureState::live) continue;
-    const auto size = engine_.size(tenure.id.partition);
+    const auto size = engine_.readers().size(tenure.id.partition);
     bytes += size.bytes;
     records += size.records;
   }
@@ -70,7 +72,7 @@ void Scrubber::next_page() {
   if (loop_.now() >= measure_at_) measure();
   if (!schedule_.in_pass()) {
     std::set<model::PartitionId> partitions;
-    for (const auto& tenure : engine_.tenures())
+    for (const auto& tenure : engine_.replicas().all())
       if (tenure.state == store::TenureState::live) partitions.insert(tenure.id.partition);
     if (partitions.empty()) return timer_.start(schedule_.start_delay());
     schedule_.begin_pass(std::move(partitions));

@@ -1,6 +1,9 @@
 #include "cmd/partd/requests/admin.h"
 
+#include "cmd/partd/engine/index/readers.h"
 #include "cmd/partd/engine/log/log_report.h"
+#include "cmd/partd/engine/log/quorum_logs.h"
+#include "cmd/partd/engine/replicas.h"
 #include "cmd/partd/requests/table_list.h"
 #include "lib/common/model/map/table_config.h"
 #include "lib/common/model/recovery.h"
@@ -152,12 +155,12 @@ void Admin::serve_sample(const rpc::Call& call, rpc::Responder responder) {
     return responder.fail({Code::invalid, "points must be 1 to " + std::to_string(model::kSamplePointsMax)});
   if (!know(request->table, call, responder, &Admin::serve_sample)) return;
   const auto partition = request->partition;
-  if (!storage_.engine().find(partition))
+  if (!storage_.engine().replicas().find(partition))
     return responder.fail({Code::not_found, "this server has no replica of the partition"});
   // What is still in memory alone is sampled too.
   storage_.engine().drain(lifetime_.guard([this, partition, points = request->points, responder](base::Status drained) {
     if (!drained) return responder.fail(drained.error());
-    storage_.engine().sample(
+    storage_.engine().readers().sample(
         partition, points + 1,
         lifetime_.guard([this, partition, points, responder](base::Result<std::vector<std::string>> keys) {
           if (!keys) return responder.fail(keys.error());
@@ -170,14 +173,14 @@ void Admin::serve_sample(const rpc::Call& call, rpc::Responder responder) {
 base::Result<model::SampleReply> Admin::sampled(const model::PartitionId& partition, uint32_t points,
                                                 const std::vector<std::string>& keys) {
   model::SampleReply reply;
-  const auto size = storage_.engine().size(partition);
+  const auto size = storage_.engine().readers().size(partition);
   reply.bytes = size.bytes;
   reply.records = size.records;
   for (const bool reverse : {false, true}) {
     store::ScanRange one;
     one.reverse = reverse;
     one.records_max = 1;
-    TRY(storage_.engine().scan(partition, one, [&](std::string_view key, const store::Found&) {
+    TRY(storage_.engine().readers().scan(partition, one, [&](std::string_view key, const store::Found&) {
       (reverse ? reply.last : reply.first) = std::string(key);
       return true;
     }));
@@ -197,8 +200,9 @@ void Admin::serve_drop(const model::DropRequest& request, const rpc::Responder& 
   in.call = id;
   in.message = &request;
   // A copy that was set aside takes no more appends: what was proved of it stays proved.
-  const auto live = storage_.engine().find(request.partition);
-  if (live && live->id.assignment == request.assignment) in.end = storage_.engine().log_end(request.partition);
+  const auto live = storage_.engine().replicas().find(request.partition);
+  if (live && live->id.assignment == request.assignment)
+    in.end = storage_.engine().replicas().log_end(request.partition);
   push_.input(in);
 }
 
@@ -220,7 +224,7 @@ void Admin::serve_quorum_report(const model::QuorumReportRequest& request,
   std::map<model::AssignmentId, std::string> roles;
   for (const auto& r : quorum_.replicas())
     if (r.replica) roles[r.copy.held.assignment] = r.replica->role;
-  for (const auto& t : storage_.engine().tenures()) {
+  for (const auto& t : storage_.engine().replicas().all()) {
     if (t.id.partition != request.partition || t.mode != store::LogMode::quorum) continue;
     if (reply.copies.size() == model::kCopyReportsMax) break;
     model::CopyReport c;
@@ -233,8 +237,8 @@ void Admin::serve_quorum_report(const model::QuorumReportRequest& request,
     c.whole = t.whole;
     const auto role = roles.find(t.id.assignment);
     c.state = t.state != store::TenureState::live ? "aside" : role == roles.end() ? "idle" : role->second;
-    if (const auto log =
-            t.state == store::TenureState::live ? storage_.engine().quorum_log(t.id.partition) : std::nullopt) {
+    if (const auto log = t.state == store::TenureState::live ? storage_.engine().quorum_logs().state(t.id.partition)
+                                                             : std::nullopt) {
       store::report_log(*log, c);
     } else {
       c.end = t.applied;

@@ -16,7 +16,7 @@ inline base::Error quorum_level(model::Level level) {
   return {base::Code::invalid, "level " + std::string(to_string(level)) + " is for quorum tables"};
 }
 
-// `Record` is store::Found or store::Engine::Fetched.
+// `Record` is store::Found or store::Fetched.
 template <class Record>
 model::PushReadReply read_reply(const std::optional<Record>& found) {
   if (!found) return {};

@@ -1,5 +1,7 @@
 #include "cmd/partd/requests/gets.h"
 
+#include "cmd/partd/engine/index/page_loader.h"
+#include "cmd/partd/engine/index/readers.h"
 #include "cmd/partd/quorum/logic/quorum_read.h"
 #include "cmd/partd/requests/asking.h"
 #include "lib/common/model/default_levels.h"
@@ -113,10 +115,10 @@ void Gets::get_here(const wire::GetView& request, const push::Where& where, std:
     if (record.deleted) return to.fail(not_found(record.version));
     answer_with(asked, model::Level::one, {false, record.version, record.value, 0, record.expires_ms}, to);
   };
-  if (!engine_.needs_disk(where.log, request.key) && budget_.get_on_loop())
-    return answer(params, responder, engine_.get(where.log, request.key));
-  engine_.get_async(where.log, request.key,
-                    lifetime_.guard(std::bind_front(answer, std::string(params), std::move(responder))));
+  if (!engine_.readers().needs_disk(where.log, request.key) && budget_.get_on_loop())
+    return answer(params, responder, engine_.readers().get(where.log, request.key));
+  engine_.loader().get_async(where.log, request.key,
+                             lifetime_.guard(std::bind_front(answer, std::string(params), std::move(responder))));
 }
 
 void Gets::get_many(const wire::GetView& request, const push::Where& where, std::string_view params,
@@ -153,10 +155,10 @@ void Gets::get_many(const wire::GetView& request, const push::Where& where, std:
     take(slot, read_reply(*found));
   });
   // The local replica comes first, so that the others are not asked for a value that does not fit.
-  if (plan->here && !engine_.needs_disk(plan->log, request.key) && budget_.get_on_loop())
-    take_own(engine_.get(plan->log, request.key));
+  if (plan->here && !engine_.readers().needs_disk(plan->log, request.key) && budget_.get_on_loop())
+    take_own(engine_.readers().get(plan->log, request.key));
   else if (plan->here)
-    engine_.get_async(plan->log, request.key, take_own);
+    engine_.loader().get_async(plan->log, request.key, take_own);
   if (state->over) return;
   for (const auto& ask : plan->asks)
     peer_reads_.read(

@@ -1,6 +1,10 @@
 #include "cmd/partd/requests/peer_requests.h"
 
 #include "cmd/partd/engine/digest_ranges.h"
+#include "cmd/partd/engine/index/page_loader.h"
+#include "cmd/partd/engine/index/readers.h"
+#include "cmd/partd/engine/replicas.h"
+#include "cmd/partd/engine/tenures.h"
 #include "cmd/partd/push/logic/hlc.h"
 #include "cmd/partd/requests/asking.h"
 #include "cmd/partd/wire/push_read_batch.h"
@@ -46,7 +50,7 @@ base::Result<push::RecordsSeen> look_at(std::string_view records, uint32_t count
 // Takes out of a mover's records what the copy holds already, at that version or a newer one and durable: movers send
 // some things twice, and each would be one more entry of this log, to be offered to others in turn.
 void leave_out_known(store::Engine& engine, const model::PartitionId& log, model::BulkBlock& message) {
-  std::vector<store::Engine::Offer> offers;
+  std::vector<store::Offer> offers;
   std::vector<size_t> ends;  // in the payload, of each record
   wire::RecordReader in(message.records);
   model::RecordView r;
@@ -55,7 +59,7 @@ void leave_out_known(store::Engine& engine, const model::PartitionId& log, model
     ends.push_back(in.offset());
   }
   if (!in.status() || offers.size() != message.count) return;  // refused later
-  const auto lacking = engine.lacking(log, offers);
+  const auto lacking = engine.readers().lacking(log, offers);
   if (!lacking || lacking->size() == offers.size()) return;
   std::string rest;
   for (const uint32_t i : *lacking) {
@@ -122,8 +126,8 @@ void PeerRequests::received(std::shared_ptr<Message> message, push::Purpose purp
 void PeerRequests::serve_push_write(const std::shared_ptr<model::PushWrite>& message, rpc::Responder responder) {
   received(message, push::Purpose::write, responder, [this, message, responder] {
     if (guard_.filter(message->envelope, false, message->records, message->count))
-      return responder.ok(
-          wire::encode(model::PushWriteReply{engine_.visible(message->envelope.partition), loop_.wall_ms()}));
+      return responder.ok(wire::encode(
+          model::PushWriteReply{engine_.replicas().visible(message->envelope.partition), loop_.wall_ms()}));
     const auto id = push_.inbox().add({responder, PushInbox::Call::Kind::write, std::move(message->records), {}});
     auto seen = look_at(push_.inbox().records(id), message->count);
     if (!seen) return push_.inbox().refuse(id, seen.error());
@@ -147,8 +151,8 @@ void PeerRequests::serve_bulk_block(const std::shared_ptr<model::BulkBlock>& mes
       leave_out_known(engine_, admission.log, *message);
       guard_.filter(message->envelope, false, message->records, message->count);
       if (message->count == 0)
-        return responder.ok(
-            push_.inbox().bulk_reply(admission.log, engine_.durable(admission.log).value_or(model::LogPoint{}).lsn));
+        return responder.ok(push_.inbox().bulk_reply(
+            admission.log, engine_.replicas().durable(admission.log).value_or(model::LogPoint{}).lsn));
     }
     const auto id = push_.inbox().add(
         {responder, PushInbox::Call::Kind::bulk, std::move(message->records), message->envelope.partition});
@@ -167,7 +171,7 @@ void PeerRequests::serve_snapshot(std::shared_ptr<model::BulkBlock> message, rpc
   admitted(message, push::Purpose::bulk, responder, [this, message, responder](const model::PartitionId& log) {
     const auto seen = look_at(message->records, message->count);
     if (!seen) return responder.fail(seen.error());
-    const auto tenure = engine_.find(log);
+    const auto tenure = engine_.replicas().find(log);
     if (!tenure) return responder.fail({Code::unavailable, "no such replica"});
     if (seen->count > 0 && (!tenure->interval.contains(seen->first_key) || !tenure->interval.contains(seen->last_key)))
       return responder.fail({Code::invalid, "a key is outside the partition"});
@@ -179,9 +183,10 @@ void PeerRequests::serve_snapshot(std::shared_ptr<model::BulkBlock> message, rpc
       s ? responder.ok(wire::encode(model::BulkBlockReply{})) : responder.fail(s.error());
     });
     guard_.filter(message->envelope, true, message->records, message->count);
-    store::Engine::Chunk chunk{message->snapshot, std::move(message->records), std::move(message->through_key),
-                               message->last};
-    if (auto begun = engine_.ingest(tenure->id, std::move(chunk), done); !begun) responder.fail(begun.error());
+    store::Tenures::Chunk chunk{message->snapshot, std::move(message->records), std::move(message->through_key),
+                                message->last};
+    if (auto begun = engine_.tenures().ingest(tenure->id, std::move(chunk), done); !begun)
+      responder.fail(begun.error());
   });
 }
 
@@ -200,7 +205,7 @@ model::BulkBeginReply PeerRequests::begin_reply(const model::BulkBegin& message,
   model::BulkBeginReply reply;
   reply.incarnation = identity_.incarnation;
   reply.heal = push_.machine().heal(log);
-  const auto tenure = engine_.find(log);
+  const auto tenure = engine_.replicas().find(log);
   if (message.wants_role) push_.input(push::FillSeen{log, message.envelope.from, true});
   reply.role = push_.machine().fill_role(message, tenure ? tenure->fill.snapshot : 0);
   if (message.kind == model::BulkKind::snapshot && tenure && tenure->fill.snapshot == message.snapshot) {
@@ -224,21 +229,21 @@ void PeerRequests::serve_digest(const std::shared_ptr<model::Digest>& message, r
   if (message->entries.size() > model::kDigestEntriesMax)
     return responder.fail({Code::too_large, "more than " + std::to_string(model::kDigestEntriesMax) + " entries"});
   admitted(message, push::Purpose::digest, responder, [this, message, responder](const model::PartitionId& log) {
-    std::vector<store::Engine::Offer> offers;
+    std::vector<store::Offer> offers;
     for (const auto& entry : message->entries) offers.push_back({entry.key, entry.version});
-    auto lacking = engine_.lacking(log, offers);
+    auto lacking = engine_.readers().lacking(log, offers);
     if (!lacking) return responder.fail(lacking.error());
     guard_.filter(*message, *lacking);
     if (message->delivered) push_.input(push::DeliveryTold{message->envelope, *message->delivered});
     push_.input(push::FillSeen{log, message->envelope.from});
     responder.ok(wire::encode(model::DigestReply{std::move(*lacking), push_.machine().delivered(log),
-                                                 store::equal_ranges(engine_, log, message->ranges)}));
+                                                 store::equal_ranges(engine_.readers(), log, message->ranges)}));
   });
 }
 
 void PeerRequests::serve_epochs(const std::shared_ptr<model::Epochs>& message, rpc::Responder responder) {
   admitted(message, push::Purpose::epochs, responder, [this, responder](const model::PartitionId& log) {
-    const auto end = engine_.durable(log).value_or(model::LogPoint{});
+    const auto end = engine_.replicas().durable(log).value_or(model::LogPoint{});
     responder.ok(wire::encode(model::EpochsReply{identity_.incarnation, end, push_.machine().handed_over(log)}));
   });
 }
@@ -251,10 +256,10 @@ void PeerRequests::serve_push_read(const std::shared_ptr<model::PushRead>& messa
 void PeerRequests::push_read(const std::shared_ptr<model::PushRead>& message, const rpc::Responder& responder,
                              bool loaded) {
   admitted(message, push::Purpose::read, responder, [this, message, responder, loaded](const model::PartitionId& log) {
-    if (const std::string_view key = message->key; !loaded && engine_.needs_disk(log, key))
-      return engine_.load(log, {&key, 1},
-                          lifetime_.guard([this, message, responder] { push_read(message, responder, true); }));
-    const auto found = engine_.get(log, message->key);
+    if (const std::string_view key = message->key; !loaded && engine_.readers().needs_disk(log, key))
+      return engine_.loader().load(
+          log, {&key, 1}, lifetime_.guard([this, message, responder] { push_read(message, responder, true); }));
+    const auto found = engine_.readers().get(log, message->key);
     if (!found && store::is_record_damage(found.error()))
       return repair_.retry_key(log, message->key, responder,
                                [this, message, responder] { push_read(message, responder); });
@@ -280,9 +285,10 @@ void PeerRequests::push_reads(const std::shared_ptr<model::PushReadBatch>& messa
     const auto admission = push_.machine().admit(group.envelope, push::Purpose::read);
     std::vector<std::string_view> cold;
     for (const auto& key : group.keys)
-      if (admission.kind == push::Admission::Kind::ok && engine_.needs_disk(admission.log, key)) cold.emplace_back(key);
+      if (admission.kind == push::Admission::Kind::ok && engine_.readers().needs_disk(admission.log, key))
+        cold.emplace_back(key);
     if (!cold.empty())
-      return engine_.load(admission.log, cold, lifetime_.guard([this, message, responder, next] {
+      return engine_.loader().load(admission.log, cold, lifetime_.guard([this, message, responder, next] {
         push_reads(message, responder, next + 1);
       }));
   }
@@ -294,7 +300,7 @@ void PeerRequests::push_reads(const std::shared_ptr<model::PushReadBatch>& messa
       auto& result = reply.results.emplace_back();
       if (admission.kind != push::Admission::Kind::ok || bytes >= model::kReadBatchBytes || !wire::check_key(key))
         continue;
-      const auto found = engine_.get(admission.log, key);
+      const auto found = engine_.readers().get(admission.log, key);
       if (!found) continue;
       bytes += result.emplace(read_reply(*found)).value.size();
     }

@@ -1,5 +1,9 @@
 #include "cmd/partd/requests/scans.h"
 
+#include "cmd/partd/engine/index/pins.h"
+#include "cmd/partd/engine/index/readers.h"
+#include "cmd/partd/engine/index/reclaimer.h"
+#include "cmd/partd/engine/replicas.h"
 #include "cmd/partd/quorum/logic/quorum_read.h"
 #include "cmd/partd/requests/asking.h"
 #include "cmd/partd/requests/principal.h"
@@ -35,7 +39,7 @@ struct Scans::ScanPlan {
   std::function<base::Status()> may_answer;  // of a quorum table: asked again when it was read (S7)
   std::optional<uint64_t> lag_ms;            // of a quorum table, not its leader's
   // Of a consistent scan: the state it reads, its number, and the server whose it is.
-  std::optional<store::Engine::Pin> pin;
+  std::optional<store::Pin> pin;
   uint64_t kept = 0;
   model::ServerId server;
   std::string principal;
@@ -240,7 +244,7 @@ void Scans::add_handlers(rpc::Server& server) { server.handle(kRpc.scan, std::bi
 
 void Scans::expire() {
   if (!kept_scans_.empty() && kept_scans_.expire(loop_.now(), engine_.status(), engine_.index_room()))
-    engine_.compact();
+    engine_.reclaimer().compact();
 }
 
 void Scans::serve_scan(const rpc::Call& call, rpc::Responder responder) {
@@ -376,8 +380,8 @@ void Scans::scan_anew(ScanPlan plan, rpc::Responder responder) {
           plan.principal, [this] { return engine_.status(); }, loop_.now());
       !room)
     return responder.fail(room.error());
-  engine_.pin(
-      log, lifetime_.guard([this, plan = std::move(plan), responder](base::Result<store::Engine::Pin> pin) mutable {
+  engine_.pins().pin(
+      log, lifetime_.guard([this, plan = std::move(plan), responder](base::Result<store::Pin> pin) mutable {
         if (!pin && pin.error().code == Code::not_found)  // divided, or set aside, since the map was looked at
           return responder.fail({Code::unavailable, "this server no longer serves the partition; retry"});
         if (!pin) return responder.fail(pin.error());
@@ -457,11 +461,12 @@ void Scans::end_snapshot(const ScanPlan& plan) {
 }
 
 void Scans::scan_page(const ScanPlan& plan, rpc::Responder responder) {
-  engine_.scan_async(*plan.pin, plan.range, lifetime_.guard(std::bind_front(&Scans::send_rows, this, plan, responder)));
+  engine_.pins().scan_async(*plan.pin, plan.range,
+                            lifetime_.guard(std::bind_front(&Scans::send_rows, this, plan, responder)));
 }
 
 void Scans::send_rows(const ScanPlan& plan, const rpc::Responder& responder,
-                      const base::Result<store::Engine::ScanRows>& rows) {
+                      const base::Result<store::ScanRows>& rows) {
   if (!rows) return read_failed(plan, rows.error(), responder);
   ScanAnswer answer(plan.request.keys_only, plan.filter, plan.as_of, plan.tombstones);
   for (const auto& row : rows->rows)
@@ -493,12 +498,13 @@ std::optional<Scans::ScanPlan> Scans::keep_rest(ScanPlan plan, model::Lsn at) {
   const auto* replica = quorum_.requests().replicas.find(plan.log);
   if (!ends_here || replica == nullptr || !model::is_linearizable(plan.request.level)) return std::nullopt;
   // A mark tells the reader that the table can hold part of a transaction.
-  if (model::may_be_partial(model::effective_fence(engine_.fence(plan.log), replica->machine->starts_closed())))
+  if (model::may_be_partial(
+          model::effective_fence(engine_.replicas().fence(plan.log), replica->machine->starts_closed())))
     return std::nullopt;
   const auto status = engine_.status();
   plan.principal = principal_field(plan.params);
   if (status.pins >= kUnsharedPinsMax || !kept_scans_.admit(plan.principal, status)) return std::nullopt;
-  const auto pins = engine_.pin_together({plan.log});
+  const auto pins = engine_.pins().pin_together({plan.log});
   if (!pins || pins->front().at() != at || !pins->front().interval().contains(plan.serve)) return std::nullopt;
   plan.pin = pins->front();
   plan.as_of = std::max(plan.as_of, expiry_.floor());
@@ -514,13 +520,14 @@ void Scans::scan_one(const ScanPlan& plan, rpc::Responder responder) {
   responder.set_partition(plan.log);
   if (plan.wanted <= kLoopScanMax && !plan.box && !engine_.index().cold() && budget_.scan_on_loop()) {
     ScanAnswer answer(plan.request.keys_only, plan.filter, plan.as_of, plan.tombstones);
-    const auto end = engine_.scan(plan.log, plan.range, [&](std::string_view key, const store::Found& found) {
+    const auto end = engine_.readers().scan(plan.log, plan.range, [&](std::string_view key, const store::Found& found) {
       answer.add(key, found.value, found.version, found.expires_ms);
       return !answer.filter().resume();
     });
     return end ? finish_page(plan, answer, *end, responder) : read_failed(plan, end.error(), responder);
   }
-  engine_.scan_async(plan.log, plan.range, lifetime_.guard(std::bind_front(&Scans::send_rows, this, plan, responder)));
+  engine_.readers().scan_async(plan.log, plan.range,
+                               lifetime_.guard(std::bind_front(&Scans::send_rows, this, plan, responder)));
 }
 
 void Scans::send_page(const ScanPlan& plan, const Expiry::Rows& expired, std::string page,
@@ -543,7 +550,7 @@ void Scans::send_page(const ScanPlan& plan, const Expiry::Rows& expired, std::st
   // The deletes invalidate the page's stamp, so it is read again. On a full disk, nothing is deleted.
   const auto is_stale = [this, stamped = request.with_stamp == true, log = plan.log, row = expired.front()] {
     if (!stamped) return false;
-    const auto found = engine_.get(log, row.key);
+    const auto found = engine_.readers().get(log, row.key);
     return found && (!*found || (*found)->version != row.version);
   };
   expiry_.confirm(request.table, request.level, expired,
@@ -634,20 +641,20 @@ void Scans::scan_replicas(const ScanPlan& plan, const push::ReadPlan& reads, con
 void Scans::read_page(const model::PartitionId& log, store::ScanRange range,
                       std::function<void(base::Result<model::PushScanReply>)> done) {
   range.tombstones = true;
-  engine_.scan_async(log, range,
-                     lifetime_.guard([boxed = range.box != nullptr,
-                                      done = std::move(done)](base::Result<store::Engine::ScanRows> rows) {
-                       if (!rows) return done(base::fail(rows.error()));
-                       model::PushScanReply page;
-                       page.more = rows->end.more;
-                       page.resume = std::move(rows->end.resume);
-                       page.lsn = rows->end.at;
-                       if (boxed) page.examined = rows->end.examined;
-                       for (auto& row : rows->rows)
-                         page.entries.push_back({std::move(row.key), std::move(row.record.value), row.record.version,
-                                                 row.record.deleted, model::expiry_field(row.record.expires_ms)});
-                       done(std::move(page));
-                     }));
+  engine_.readers().scan_async(
+      log, range,
+      lifetime_.guard([boxed = range.box != nullptr, done = std::move(done)](base::Result<store::ScanRows> rows) {
+        if (!rows) return done(base::fail(rows.error()));
+        model::PushScanReply page;
+        page.more = rows->end.more;
+        page.resume = std::move(rows->end.resume);
+        page.lsn = rows->end.at;
+        if (boxed) page.examined = rows->end.examined;
+        for (auto& row : rows->rows)
+          page.entries.push_back({std::move(row.key), std::move(row.record.value), row.record.version,
+                                  row.record.deleted, model::expiry_field(row.record.expires_ms)});
+        done(std::move(page));
+      }));
 }
 
 }  // namespace cantle::partd

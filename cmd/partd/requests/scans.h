@@ -1,6 +1,7 @@
 // Scans: answers clients' scan requests and keeps the snapshots of consistent scans.
 #pragma once
 
+#include "cmd/partd/engine/index/readers.h"
 #include "cmd/partd/expiry/expiry.h"
 #include "cmd/partd/kept_scans.h"
 #include "cmd/partd/repair/repair.h"
@@ -47,8 +48,7 @@ class Scans {
   void end_snapshot(const ScanPlan& plan);
   void count_or_scan_page(const ScanPlan& plan, const rpc::Responder& responder);
   void scan_page(const ScanPlan& plan, rpc::Responder responder);
-  void send_rows(const ScanPlan& plan, const rpc::Responder& responder,
-                 const base::Result<store::Engine::ScanRows>& rows);
+  void send_rows(const ScanPlan& plan, const rpc::Responder& responder, const base::Result<store::ScanRows>& rows);
   void finish_page(const ScanPlan& plan, ScanAnswer& answer, const store::ScanEnd& end,
                    const rpc::Responder& responder);
   // The plan with a snapshot of the rest of its range, if the partition is still at `at` and one is easily spared.

@@ -4,7 +4,9 @@
 #include <memory>
 #include <utility>
 
+#include "cmd/partd/engine/index/pins.h"
 #include "cmd/partd/engine/index/range_counts.h"
+#include "cmd/partd/engine/index/readers.h"
 #include "lib/common/model/expiry.h"
 #include "lib/common/wire/codec.h"
 #include "lib/store/index/rows.h"
@@ -43,11 +45,12 @@ class SnapshotCount : public std::enable_shared_from_this<SnapshotCount> {
 
   void read(const model::Interval& keys) {
     if (reads_++ == kReadsMax || bytes_ >= kBytesMax) return done_({records_, keys.begin});
-    engine_.scan_async(request_.pin, {.from = keys.begin, .to = keys.end, .records_max = store::RangeCounts::kReadRows},
-                       std::bind_front(&SnapshotCount::was_read, shared_from_this(), keys));
+    engine_.pins().scan_async(request_.pin,
+                              {.from = keys.begin, .to = keys.end, .records_max = store::RangeCounts::kReadRows},
+                              std::bind_front(&SnapshotCount::was_read, shared_from_this(), keys));
   }
 
-  void was_read(model::Interval keys, const base::Result<store::Engine::ScanRows>& page) {
+  void was_read(model::Interval keys, const base::Result<store::ScanRows>& page) {
     if (!page) return done_({records_, keys.begin});
     std::vector<store::RangeCounts::Row> rows;
     rows.reserve(page->rows.size());

@@ -8,13 +8,14 @@
 #include <vector>
 
 #include "cmd/partd/engine/engine.h"
+#include "cmd/partd/engine/index/pins.h"
 #include "lib/common/io/loop.h"
 #include "lib/common/model/key_mapping.h"
 
 namespace cantle::partd {
 
 struct CountRequest {
-  store::Engine::Pin pin;
+  store::Pin pin;
   model::Interval routing_keys;
   const model::KeyMapping* mapping = nullptr;
   model::Interval user_keys;

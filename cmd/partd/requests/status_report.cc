@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "cmd/partd/engine/index/readers.h"
+#include "cmd/partd/engine/replicas.h"
 #include "cmd/partd/monitoring/link_check.h"
 #include "cmd/partd/monitoring/process_list.h"
 #include "lib/common/base/version.h"
@@ -50,7 +52,7 @@ void StatusReport::serve_status(const model::StatusRequest& request, const rpc::
   if (request.sizes)
     for (auto& table : reply.tables)
       for (auto& p : table.partitions) {
-        const auto size = storage_.engine().size(p.id);
+        const auto size = storage_.engine().readers().size(p.id);
         p.bytes = size.bytes;
         if (size.exact) p.records = size.records;
       }
@@ -84,8 +86,8 @@ model::StatusReply StatusReport::status(const std::string& table) {
   }
   for (const auto& c : tables_.copies(table)) {
     auto& t = tables[c.table];
-    const auto end = c.copy.aside ? std::nullopt : storage_.engine().durable(c.copy.partition);
-    const auto applied = c.copy.aside ? std::nullopt : storage_.engine().applied(c.copy.partition);
+    const auto end = c.copy.aside ? std::nullopt : storage_.engine().replicas().durable(c.copy.partition);
+    const auto applied = c.copy.aside ? std::nullopt : storage_.engine().replicas().applied(c.copy.partition);
     t.partitions.push_back({c.copy.partition, c.copy.region, c.copy.assignment, c.copy.interval, c.role, c.state,
                             end.value_or(model::LogPoint{}), applied ? applied->lsn : model::Lsn{},
                             c.copy.aside ? std::nullopt : quorum_.status_of(c.copy.partition)});
@@ -179,7 +181,7 @@ void StatusReport::add_problems(model::StatusReply& r, const store::EngineStatus
   for (const auto& t : r.tables)
     for (const auto& p : t.partitions) {
       if (p.state == "kept") {
-        const auto tenure = storage_.engine().find(store::TenureId{p.id, p.assignment});
+        const auto tenure = storage_.engine().replicas().find(store::TenureId{p.id, p.assignment});
         const auto map = machine_.installed(t.name);
         if (p.role == "unknown" && tenure && map && !map->dropped && map->table == tenure->table)
           r.problems.push_back({"orphan", t.name, p.id, unlisted, rebuild});

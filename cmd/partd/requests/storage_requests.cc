@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "cmd/partd/engine/index/reclaimer.h"
 #include "cmd/partd/requests/index_problems.h"
 #include "lib/common/model/messages/storage_messages.h"
 #include "lib/common/rpc/typed.h"
@@ -12,13 +13,13 @@ void StorageRequests::add_handlers(rpc::Server& server) {
   rpc::serve(server, kRpc.storage_usage, [this](const auto& responder) { send_usage(responder); });
   rpc::serve(server, kRpc.storage_purge, std::bind_front(&StorageRequests::serve_purge, this));
   rpc::serve(server, kRpc.storage_compact, [this](const auto& responder) {
-    engine_.compact();
+    engine_.reclaimer().compact();
     send_usage(responder);
   });
 }
 
 void StorageRequests::send_usage(const rpc::Reply<model::StorageUsage>& responder) {
-  engine_.usage([responder, format = identity_.format](model::StorageUsage usage) {
+  engine_.reclaimer().usage([responder, format = identity_.format](model::StorageUsage usage) {
     usage.format = format;
     responder.ok(usage);
   });
@@ -28,7 +29,7 @@ void StorageRequests::serve_purge(const model::PurgeRequest& request,
                                   const rpc::Reply<model::StorageUsage>& responder) {
   if (!request.accept_loss)
     return responder.fail({base::Code::invalid, "purged data cannot be recovered; set accept_loss to confirm"});
-  engine_.purge_trash(request.table, [this, responder](const base::Status& purged) {
+  engine_.reclaimer().purge_trash(request.table, [this, responder](const base::Status& purged) {
     purged ? send_usage(responder) : responder.fail(purged.error());
   });
 }

@@ -2,6 +2,9 @@
 
 #include <algorithm>
 
+#include "cmd/partd/engine/tenures.h"
+#include "lib/common/model/quorum.h"
+
 namespace cantle::partd {
 namespace {
 

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "cmd/partd/engine/engine.h"
+#include "cmd/partd/engine/tenures.h"
 #include "lib/common/model/map/metadata.h"
 #include "lib/common/model/messages/client_messages.h"
 

@@ -2,6 +2,8 @@
 
 #include <array>
 
+#include "cmd/partd/engine/replicas.h"
+#include "cmd/partd/engine/tenures.h"
 #include "lib/common/base/log.h"
 #include "lib/common/base/printable.h"
 #include "lib/common/model/messages/methods.h"
@@ -37,7 +39,7 @@ void Rebuilder::enter(size_t phase) {
   started(base::ok());
 }
 
-store::Engine::Done Rebuilder::begin() {
+store::Done Rebuilder::begin() {
   pending_++;
   return lifetime_.guard([this](const base::Status& status) {
     if (!status) outcome_.waiting = base::printable(status.error().text);
@@ -86,9 +88,9 @@ void Rebuilder::read_map(const std::string& table) {
 }
 
 void Rebuilder::decide() {
-  StaleDirectory dir{peers_.self(), storage_.engine().tenures(), {}, accepted_};
+  StaleDirectory dir{peers_.self(), storage_.engine().replicas().all(), {}, accepted_};
   for (const auto& t : dir.replicas)
-    if (const auto end = storage_.engine().durable(t.id.partition)) dir.ends[t.id.partition] = *end;
+    if (const auto end = storage_.engine().replicas().durable(t.id.partition)) dir.ends[t.id.partition] = *end;
   for (const auto& [table, map] : maps_) {
     if (!map) continue;
     const auto plan = plan_rebuild(*map, dir, intact_);
@@ -138,14 +140,14 @@ void Rebuilder::retag() {
     const auto from = t.id;
     t.id.assignment = model::AssignmentId::draw(loop_.random());
     const auto done = begin();
-    if (const auto begun = storage_.engine().retag(from, t.id.assignment, done); !begun) done(begun);
+    if (const auto begun = storage_.engine().tenures().retag(from, t.id.assignment, done); !begun) done(begun);
   }
 }
 
 void Rebuilder::discard() {
   for (const auto& t : plan_.discard) {
     const auto done = begin();
-    if (const auto begun = storage_.engine().drop(t.id, done); !begun) done(begun);
+    if (const auto begun = storage_.engine().tenures().drop(t.id, done); !begun) done(begun);
   }
 }
 
@@ -153,7 +155,7 @@ void Rebuilder::create() {
   for (auto& spec : plan_.create) {
     spec.unverified = spec.mode == store::LogMode::push && !spec.whole;
     const auto done = begin();
-    if (const auto begun = storage_.engine().create(spec, done); !begun) done(begun);
+    if (const auto begun = storage_.engine().tenures().create(spec, done); !begun) done(begun);
   }
 }
 

@@ -29,7 +29,7 @@ class Rebuilder {
  private:
   // A phase starts its operations with begin(); the next phase runs when all of them have succeeded.
   using Phase = void (Rebuilder::*)();
-  store::Engine::Done begin();
+  store::Done begin();
   void enter(size_t phase);
 
   void list();

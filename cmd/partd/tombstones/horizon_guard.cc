@@ -1,5 +1,8 @@
 #include "cmd/partd/tombstones/horizon_guard.h"
 
+#include "cmd/partd/engine/index/readers.h"
+#include "cmd/partd/engine/index/sweeper.h"
+#include "cmd/partd/engine/replicas.h"
 #include "lib/common/base/log.h"
 #include "lib/common/model/expiry.h"
 #include "lib/common/wire/block.h"
@@ -19,10 +22,10 @@ bool is_fenced(store::Engine& engine, const model::PartitionId& partition, Stand
                std::string_view key, const model::Version& version) {
   bool key_absent = false;
   if (model::is_expiry_version(version)) {
-    const auto found = engine.get(partition, key);
+    const auto found = engine.readers().get(partition, key);
     key_absent = found && !*found;
   }
-  return drops(engine.tombstone_state(partition), from, snapshot, key, version, key_absent);
+  return drops(engine.replicas().tombstone_state(partition), from, snapshot, key, version, key_absent);
 }
 
 }  // namespace
@@ -30,7 +33,7 @@ bool is_fenced(store::Engine& engine, const model::PartitionId& partition, Stand
 base::Status HorizonGuard::check_write(const model::Metadata& map, std::string_view key,
                                        const model::Version& version) const {
   const auto* partition = map.find(key);
-  if (partition == nullptr || version.none() || version > engine_.tombstone_state(partition->id).floor)
+  if (partition == nullptr || version.none() || version > engine_.replicas().tombstone_state(partition->id).floor)
     return base::ok();
   return base::fail(Code::invalid, "version " + to_string(version) +
                                        " is older than the table's tombstone_grace; write again without a version");
@@ -38,9 +41,9 @@ base::Status HorizonGuard::check_write(const model::Metadata& map, std::string_v
 
 Standing HorizonGuard::standing(const model::Envelope& envelope) const {
   const auto map = push_.machine().installed(envelope.table);
-  const auto tenure = engine_.find(envelope.partition);
+  const auto tenure = engine_.replicas().find(envelope.partition);
   if (!map || !tenure) return {};
-  const auto& horizon = engine_.tombstone_state(envelope.partition).horizon;
+  const auto& horizon = engine_.replicas().tombstone_state(envelope.partition).horizon;
   bool intact = tenure->whole;
   // A restored replica takes old records only from senders that have missed none of the collections it knows of.
   if (const auto own = heard_.find(envelope.to_assignment);
@@ -52,7 +55,7 @@ Standing HorizonGuard::standing(const model::Envelope& envelope) const {
 }
 
 bool HorizonGuard::filter(const model::Envelope& envelope, bool snapshot, std::string& records, uint32_t& count) {
-  const auto& state = engine_.tombstone_state(envelope.partition);
+  const auto& state = engine_.replicas().tombstone_state(envelope.partition);
   if (state.floor.none()) return false;
   model::RecordView r;
   bool any_old = false;
@@ -77,7 +80,7 @@ bool HorizonGuard::filter(const model::Envelope& envelope, bool snapshot, std::s
 }
 
 void HorizonGuard::filter(const model::Digest& digest, std::vector<uint32_t>& lacking) {
-  const auto& state = engine_.tombstone_state(digest.envelope.partition);
+  const auto& state = engine_.replicas().tombstone_state(digest.envelope.partition);
   if (state.floor.none() || lacking.empty()) return;
   const auto from = standing(digest.envelope);
   const auto dropped = [&](uint32_t i) {
@@ -94,13 +97,13 @@ void HorizonGuard::count_dropped(const model::Envelope& envelope, Standing from,
             {{"table", envelope.table}, {"partition", to_string(envelope.partition)}, {"from", envelope.from.name}});
 }
 
-void HorizonGuard::open_stream(const model::BulkBegin& message, const store::Engine::Done& done) {
+void HorizonGuard::open_stream(const model::BulkBegin& message, const store::Done& done) {
   const auto partition = message.envelope.partition;
-  const auto& state = engine_.tombstone_state(partition);
+  const auto& state = engine_.replicas().tombstone_state(partition);
   const auto horizon = message.horizon.value_or(model::Horizon{});
   const auto from = standing(message.envelope);
   if (from.sender != Standing::Sender::serving && from.sender != Standing::Sender::ancestor) return done(base::ok());
-  const auto tenure = engine_.find(partition);
+  const auto tenure = engine_.replicas().find(partition);
   const auto keys = tenure->interval;
   const auto map = push_.machine().installed(message.envelope.table);
   if (from.sender == Standing::Sender::ancestor) {
@@ -136,7 +139,7 @@ void HorizonGuard::open_stream(const model::BulkBegin& message, const store::Eng
     stored.raise(horizon, keys);
     stored.unverified = outdated;
   };
-  engine_.change_tombstone_state(partition, change, lifetime_.guard([=, this](const base::Status& s) {
+  engine_.sweeper().change_state(partition, change, lifetime_.guard([=, this](const base::Status& s) {
     if (s && outdated) return discard(partition, horizon, "");
     finish(partition, s);
   }));
@@ -144,14 +147,14 @@ void HorizonGuard::open_stream(const model::BulkBegin& message, const store::Eng
 
 void HorizonGuard::discard(const model::PartitionId& partition, const model::Horizon& horizon, std::string from) {
   const auto select = [horizon](std::string_view key, const store::Found& f) { return f.version <= horizon.at(key); };
-  const auto swept = lifetime_.guard([=, this](base::Result<store::Engine::SweepPage> page) {
+  const auto swept = lifetime_.guard([=, this](base::Result<store::SweepPage> page) {
     if (!page) return finish(partition, base::fail(page.error()));
     if (!page->next.empty()) return discard(partition, horizon, std::move(page->next));
     const auto verified = [](model::TombstoneState& state) { state.unverified = false; };
-    engine_.change_tombstone_state(partition, verified,
+    engine_.sweeper().change_state(partition, verified,
                                    lifetime_.guard([this, partition](const base::Status& s) { finish(partition, s); }));
   });
-  engine_.sweep(partition, {std::move(from), select, true}, swept);
+  engine_.sweeper().sweep(partition, {std::move(from), select, true}, swept);
 }
 
 void HorizonGuard::finish(const model::PartitionId& partition, const base::Status& status) {

@@ -25,7 +25,7 @@ class HorizonGuard {
   void filter(const model::Digest& digest, std::vector<uint32_t>& lacking);
   // Adopts the horizon of a serving sender before its stream starts, or refuses the stream. An outdated replica first
   // discards its own records up to that horizon; the stream then brings those that still exist. May call back at once.
-  void open_stream(const model::BulkBegin& message, const store::Engine::Done& done);
+  void open_stream(const model::BulkBegin& message, const store::Done& done);
   void report(model::StatusReply& reply) const { reply.counts.push_back({"horizon_dropped", dropped_}); }
 
  private:
@@ -37,7 +37,7 @@ class HorizonGuard {
   store::Engine& engine_;
   PushHost& push_;
   // Requests by partition; the first is being handled, and the others start again after it.
-  std::map<model::PartitionId, std::vector<std::pair<model::BulkBegin, store::Engine::Done>>> opening_;
+  std::map<model::PartitionId, std::vector<std::pair<model::BulkBegin, store::Done>>> opening_;
   // By local replica; only for those that were restored or have refused a stream.
   std::map<model::AssignmentId, proto::tombstones::Announcements> heard_;
   uint64_t dropped_ = 0;

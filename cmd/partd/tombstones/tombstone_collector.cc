@@ -3,6 +3,10 @@
 #include <algorithm>
 #include <set>
 
+#include "cmd/partd/engine/index/index_integrity.h"
+#include "cmd/partd/engine/index/readers.h"
+#include "cmd/partd/engine/index/sweeper.h"
+#include "cmd/partd/engine/replicas.h"
 #include "lib/common/model/map/redis_format.h"
 #include "lib/common/model/map/table_config.h"
 #include "lib/common/rpc/typed.h"
@@ -39,10 +43,10 @@ void TombstoneCollector::start(rpc::Server& server, std::function<base::Duration
 }
 
 void TombstoneCollector::hold_for_stamp(const model::PartitionId& partition, base::Duration time) {
-  const auto tenure = engine_.find(partition);
+  const auto tenure = engine_.replicas().find(partition);
   const auto map = tenure ? tables_.by_uuid(tenure->table) : nullptr;
   if (map && map->options.contains(model::kRedisFormatOption)) time = std::min(time, kRedisStampHold);
-  holds_.add(partition, engine_.visible(partition), loop_.now(), time);
+  holds_.add(partition, engine_.replicas().visible(partition), loop_.now(), time);
 }
 
 void TombstoneCollector::report(model::StatusReply& reply) const {
@@ -54,7 +58,7 @@ void TombstoneCollector::report(model::StatusReply& reply) const {
 
 std::optional<TombstoneCollector::Replica> TombstoneCollector::eligible(const model::PartitionId& partition) const {
   if (stopped_) return std::nullopt;
-  const auto tenure = engine_.find(partition);
+  const auto tenure = engine_.replicas().find(partition);
   const auto map = tenure && tenure->whole ? tables_.by_uuid(tenure->table) : nullptr;
   const auto* p = map && !map->dropped ? map->find(partition) : nullptr;
   if (p == nullptr || model::find_assignment(*p, tenure->id.assignment) == nullptr) return std::nullopt;
@@ -85,7 +89,7 @@ TombstoneCollector::JobPtr TombstoneCollector::job_for(const model::PartitionId&
 }
 
 tombstones::View TombstoneCollector::view_of(const Replica& replica) const {
-  const auto& state = engine_.tombstone_state(replica.partition);
+  const auto& state = engine_.replicas().tombstone_state(replica.partition);
   const bool early = replica.may_collect_early && std::ranges::binary_search(with_many_, replica.partition);
   return {.now = loop_.now(),
           .wall = push_.safe_time(),
@@ -93,7 +97,7 @@ tombstones::View TombstoneCollector::view_of(const Replica& replica) const {
           .has_tombstones = std::binary_search(with_tombstones_.begin(), with_tombstones_.end(), replica.partition),
           .floor = state.floor,
           .horizon = state.horizon.at(replica.keys),
-          .applied = engine_.applied(replica.partition).value_or(model::LogPoint{}).lsn,
+          .applied = engine_.replicas().applied(replica.partition).value_or(model::LogPoint{}).lsn,
           .mark = state.mark,
           .mark_ms = state.mark_ms,
           .early_grace = early ? early_grace_ : std::nullopt,
@@ -107,8 +111,8 @@ bool TombstoneCollector::lacks_space() const {
 }
 
 void TombstoneCollector::tick() {
-  with_tombstones_ = engine_.with_tombstones();
-  with_many_ = with_tombstones_.empty() ? with_tombstones_ : engine_.with_tombstone_per(kRecordsPerTombstone);
+  with_tombstones_ = engine_.sweeper().with_tombstones();
+  with_many_ = with_tombstones_.empty() ? with_tombstones_ : engine_.sweeper().with_tombstone_per(kRecordsPerTombstone);
   holds_.expire(loop_.now());
   honors_holds_ = holds_.empty() || with_many_.empty() || !lacks_space();
   std::set<model::PartitionId> partitions(with_tombstones_.begin(), with_tombstones_.end());
@@ -145,12 +149,12 @@ void TombstoneCollector::perform(const JobPtr& job, const tombstones::StoreMark&
   });
 }
 
-void TombstoneCollector::save(const JobPtr& job, store::Engine::TombstoneChange change) {
+void TombstoneCollector::save(const JobPtr& job, store::Sweeper::TombstoneChange change) {
   const auto saved = lifetime_.guard([this, job](const base::Status& s) {
     push_.replica_changed(job->replica.partition);
     s ? answer(job, tombstones::Stored{}) : answer(job, tombstones::Failed{});
   });
-  engine_.change_tombstone_state(job->replica.partition, std::move(change), saved);
+  engine_.sweeper().change_state(job->replica.partition, std::move(change), saved);
 }
 
 void TombstoneCollector::perform(const JobPtr& job, const tombstones::Scan& e) {
@@ -174,14 +178,14 @@ void TombstoneCollector::scan_next() {
     // The bound of a quorum scan is an LSN on any timeline.
     return scan.selects(by_lsn ? model::quorum_version({}, model::quorum_lsn(f.version)) : f.version, f.deleted);
   };
-  const auto scanned = lifetime_.guard([this, job, erase](base::Result<store::Engine::SweepPage> page) {
+  const auto scanned = lifetime_.guard([this, job, erase](base::Result<store::SweepPage> page) {
     scans_.pop_front();
     if (!scans_.empty()) scan_timer_.start(page_pause_());
     if (!page) return answer(job, tombstones::Failed{});
     if (erase) collected_ += page->rows.size();
     answer(job, tombstones::Scanned{std::move(page->rows), std::move(page->next)});
   });
-  engine_.sweep(job->replica.partition, {scan.from, select, erase}, scanned);
+  engine_.sweeper().sweep(job->replica.partition, {scan.from, select, erase}, scanned);
 }
 
 void TombstoneCollector::perform(const JobPtr& job, const tombstones::Sync& e) {
@@ -204,11 +208,11 @@ base::Result<model::HorizonSyncReply> TombstoneCollector::serve_sync(std::string
   if (!job || job->replica.quorum || job->replica.txnseq != request.txnseq)
     return base::fail(Code::unavailable, "no push replica here is ready to collect under that map; retry later");
 
-  const auto& state = engine_.tombstone_state(request.partition);
+  const auto& state = engine_.replicas().tombstone_state(request.partition);
   std::erase_if(rows, [&](const auto& row) { return row.version <= state.horizon.at(row.key); });
-  std::vector<store::Engine::Offer> offers;
+  std::vector<store::Offer> offers;
   for (const auto& row : rows) offers.push_back({row.key, row.version});
-  TRY_ASSIGN(const auto lacking, engine_.lacking(request.partition, offers));
+  TRY_ASSIGN(const auto lacking, engine_.readers().lacking(request.partition, offers));
   // Anti-entropy does not copy the tombstone of an absent key, so the round could wait for it forever.
   std::string missing;
   for (const uint32_t i : lacking)
@@ -217,7 +221,7 @@ base::Result<model::HorizonSyncReply> TombstoneCollector::serve_sync(std::string
                           {model::Op::del, rows[i].key, "", rows[i].version, 0, 0, 0, rows[i].expires_ms.value_or(0)});
   const model::Interval no_keys{"-", "-"};
   if (!missing.empty())
-    TRY(engine_.replace(request.partition, no_keys, std::move(missing), [](const base::Status&) {}));
+    TRY(engine_.integrity().replace(request.partition, no_keys, std::move(missing), [](const base::Status&) {}));
   // Replication may never deliver a record below the floor: it is dropped if it comes from an ended partition's log.
   const auto is_old_record = [&](uint32_t i) { return !rows[i].deleted && rows[i].version <= state.floor; };
   if (const auto old = std::find_if(lacking.begin(), lacking.end(), is_old_record); old != lacking.end())

@@ -8,6 +8,7 @@
 #include <memory>
 #include <optional>
 
+#include "cmd/partd/engine/index/sweeper.h"
 #include "cmd/partd/repair/repair.h"
 #include "cmd/partd/tables.h"
 #include "cmd/partd/tombstones/logic/collection.h"
@@ -60,7 +61,7 @@ class TombstoneCollector {
   void perform(const JobPtr& job, const proto::tombstones::StoreMark& e);
   void perform(const JobPtr& job, const proto::tombstones::Scan& e);
   void perform(const JobPtr& job, const proto::tombstones::Sync& e);
-  void save(const JobPtr& job, store::Engine::TombstoneChange change);
+  void save(const JobPtr& job, store::Sweeper::TombstoneChange change);
   void scan_next();
   base::Result<model::HorizonSyncReply> serve_sync(std::string_view params);
 

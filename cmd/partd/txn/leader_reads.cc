@@ -7,6 +7,8 @@
 #include <string>
 #include <vector>
 
+#include "cmd/partd/engine/index/page_loader.h"
+#include "cmd/partd/engine/index/readers.h"
 #include "cmd/partd/txn/logic/key_read.h"
 #include "lib/common/model/key_mapping.h"
 #include "lib/common/model/messages/limit_messages.h"
@@ -122,14 +124,14 @@ bool LeaderReads::waits_for_disk(const Plan& plan, std::string_view params, cons
   for (const auto& part : plan.parts) {
     if (part.replica == nullptr) continue;
     const auto& partition = part.replica->partition;
-    engine_.prefetch(partition, part.keys);
+    engine_.readers().prefetch(partition, part.keys);
     std::vector<std::string_view> cold;
     for (const auto key : part.keys)
-      if (engine_.needs_disk(partition, key)) cold.push_back(key);
+      if (engine_.readers().needs_disk(partition, key)) cold.push_back(key);
     if (cold.empty()) continue;
     if (!waiting) waiting = std::make_shared<Waiting>(Waiting{std::string(params)});
     waiting->loads++;
-    engine_.load(partition, cold, lifetime_.guard([this, waiting, responder] {
+    engine_.loader().load(partition, cold, lifetime_.guard([this, waiting, responder] {
       if (--waiting->loads == 0) serve(waiting->params, responder, true);
     }));
   }

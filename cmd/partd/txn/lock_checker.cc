@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <set>
 
-#include "cmd/partd/engine/log/txn_entries.h"
 #include "cmd/partd/txn/uploads.h"
 #include "lib/common/base/log.h"
 
@@ -25,11 +24,11 @@ std::map<LockChecker::Id, LockChecker::Due> LockChecker::find_due() {
   const auto now = search_at_ = loop_.now();
   ticks_++;
   std::map<Id, Due> due;
-  if (!engine_.txn_entries().empty())
+  if (!entries_.empty())
     for (const auto& entry : quorum_.replicas.all()) {
       const auto& r = *entry.second;
       if (!r.machine->serving()) continue;
-      engine_.txn_entries().each_lock(r.partition, {}, [&](const std::string& key, const model::TxnEntry& lock) {
+      entries_.each_lock(r.partition, {}, [&](const std::string& key, const model::TxnEntry& lock) {
         const auto [it, is_new] = watched_.try_emplace({lock.large ? model::PartitionId{} : r.partition, lock.attempt});
         auto& watched = it->second;
         if (is_new) watched = {now, now + kLockCheckAfter, r.name, lock.home, r.partition};

@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "cmd/partd/engine/log/txn_entries.h"
 #include "cmd/partd/txn/logic/status_pacer.h"
 #include "cmd/partd/txn/peer_calls.h"
 #include "lib/common/base/backoff.h"
@@ -22,8 +23,8 @@ constexpr base::Duration kLockOld = std::chrono::seconds(35);  // no attempt run
 
 class LockChecker {
  public:
-  LockChecker(io::Loop& loop, store::Engine& engine, const QuorumRequests& quorum, PeerCalls& calls)
-      : loop_(loop), engine_(engine), quorum_(quorum), calls_(calls) {}
+  LockChecker(io::Loop& loop, const store::TxnEntries& entries, const QuorumRequests& quorum, PeerCalls& calls)
+      : loop_(loop), entries_(entries), quorum_(quorum), calls_(calls) {}
 
   void tick();
   void report(model::StatusReply& reply) const;
@@ -54,7 +55,7 @@ class LockChecker {
   void check(const Id& id, const Due& due, const model::ServerId& coordinator);
 
   io::Loop& loop_;
-  store::Engine& engine_;
+  const store::TxnEntries& entries_;
   QuorumRequests quorum_;
   PeerCalls& calls_;
   std::map<Id, Watched> watched_;

@@ -4,6 +4,9 @@
 #include <map>
 #include <tuple>
 
+#include "cmd/partd/engine/index/expiry_finder.h"
+#include "cmd/partd/engine/index/page_loader.h"
+#include "cmd/partd/engine/index/readers.h"
 #include "cmd/partd/engine/log/txn_entries.h"
 #include "cmd/partd/quorum/space_check.h"
 #include "cmd/partd/txn/logic/slice_queue.h"
@@ -172,14 +175,14 @@ void Participant::run(Job&& job) {
   const auto now_ms = quorum_.hooks.expiry_time();
   std::vector<std::string_view> keys;
   for (const auto& op : running->job.request.ops) {
-    if (model::is_blind_write(op) && !engine_.may_have_expired(r->partition, op.key, now_ms)) continue;
+    if (model::is_blind_write(op) && !engine_.expiry_finder().may_have_expired(r->partition, op.key, now_ms)) continue;
     keys.reserve(running->job.request.ops.size());
     keys.emplace_back(op.key);
   }
-  engine_.prefetch(r->partition, keys);
-  std::erase_if(keys, [&](std::string_view key) { return !engine_.needs_disk(r->partition, key); });
+  engine_.readers().prefetch(r->partition, keys);
+  std::erase_if(keys, [&](std::string_view key) { return !engine_.readers().needs_disk(r->partition, key); });
   if (keys.empty()) return step(running);
-  engine_.load(r->partition, keys, lifetime_.guard([this, running] { step(running); }));
+  engine_.loader().load(r->partition, keys, lifetime_.guard([this, running] { step(running); }));
 }
 
 base::Status Participant::admit(const quorum::Replica& r, const Job& job) const {
@@ -200,7 +203,7 @@ base::Status Participant::admit(const quorum::Replica& r, const Job& job) const 
   if (job.request.large && job.action == Action::prepare) TRY(check_lock_space(r, job.request.ops.front().key));
   if (writes.ops.empty()) return base::ok();
   const auto where = quorum_.tables.where(r.name, writes.ops.front().key, {});
-  return where.partition != nullptr ? quorum::check_space(engine_, quorum_.hooks, *where.partition, writes)
+  return where.partition != nullptr ? quorum::check_space(engine_.appender(), quorum_.hooks, *where.partition, writes)
                                     : base::ok();
 }
 
@@ -210,7 +213,7 @@ base::Status Participant::check_lock_space(const quorum::Replica& r, const std::
   if (where.partition == nullptr) return base::ok();
   wire::WriteRequest put;
   put.ops.push_back({model::Op::put, key, {}});
-  auto space = quorum::check_space(engine_, quorum_.hooks, *where.partition, put);
+  auto space = quorum::check_space(engine_.appender(), quorum_.hooks, *where.partition, put);
   if (space || !engine_.txn_entries().live_large_bytes_exceed(lock_bytes_when_full(engine_.status()), loop_.now()))
     return base::ok();
   space.error().text += "; the transaction's locks do not fit, so divide it";

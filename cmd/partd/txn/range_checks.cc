@@ -4,7 +4,9 @@
 #include <utility>
 #include <vector>
 
+#include "cmd/partd/engine/index/readers.h"
 #include "cmd/partd/engine/index/recent_deletes.h"
+#include "cmd/partd/engine/index/sweeper.h"
 #include "cmd/partd/engine/log/txn_entries.h"
 #include "cmd/partd/quorum/write_locks.h"
 #include "lib/common/model/expiry.h"
@@ -66,7 +68,7 @@ base::Result<bool> RangeChecks::is_verifiable(const Work& work) const {
   TRY(quorum_.reads.may_read(*r, loop_.refresh_now()));
   const auto& stamp = work.checks[work.next].stamp;
   if (!stamp.issued_by(r->partition, r->machine->election().leads().value_or(model::Epoch{}))) return false;
-  return engine_.erased_through(r->partition) <= stamp.lsn;
+  return engine_.sweeper().erased_through(r->partition) <= stamp.lsn;
 }
 
 void RangeChecks::step(const WorkPtr& work) {
@@ -85,9 +87,9 @@ void RangeChecks::step(const WorkPtr& work) {
                                .tombstones = check.reads_tombstones,
                                .records_max = model::kScanRecordsMax,
                                .box = check.rest.box};
-  engine_.scan_async(
+  engine_.readers().scan_async(
       check.stamp.partition, range,
-      lifetime_.guard([this, work](const base::Result<store::Engine::ScanRows>& page) { scanned(work, page); }));
+      lifetime_.guard([this, work](const base::Result<store::ScanRows>& page) { scanned(work, page); }));
 }
 
 bool RangeChecks::waits_for_lock(const WorkPtr& work) {
@@ -114,14 +116,14 @@ bool RangeChecks::waits_for_lock(const WorkPtr& work) {
   return true;
 }
 
-void RangeChecks::scanned(const WorkPtr& work, const base::Result<store::Engine::ScanRows>& page) {
+void RangeChecks::scanned(const WorkPtr& work, const base::Result<store::ScanRows>& page) {
   // A tombstone may have been collected while the read was queued.
   if (work->ends(is_verifiable(*work))) return;
   // The caller's next scan repairs a damaged record.
   if (!page && !store::is_record_damage(page.error()))
     return work->job.done(base::fail(Code::unavailable, "cannot check a scanned range: " + page.error().text));
   auto& check = work->checks[work->next];
-  const auto has_changed = [&](const store::Engine::ScanRow& row) {
+  const auto has_changed = [&](const store::ScanRow& row) {
     return model::quorum_lsn(row.record.version) > check.stamp.lsn && check.rest.contains(row.key);
   };
   if (work->ends(page && std::ranges::none_of(page->rows, has_changed))) return;

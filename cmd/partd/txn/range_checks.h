@@ -7,6 +7,7 @@
 
 #include <memory>
 
+#include "cmd/partd/engine/index/readers.h"
 #include "cmd/partd/txn/participant.h"
 #include "lib/common/base/lifetime.h"
 
@@ -26,7 +27,7 @@ class RangeChecks {
   base::Result<bool> is_verifiable(const Work& work) const;
   void step(const WorkPtr& work);
   bool waits_for_lock(const WorkPtr& work);
-  void scanned(const WorkPtr& work, const base::Result<store::Engine::ScanRows>& page);
+  void scanned(const WorkPtr& work, const base::Result<store::ScanRows>& page);
 
   io::Loop& loop_;
   store::Engine& engine_;

@@ -2,8 +2,6 @@
 
 #include <utility>
 
-#include "cmd/partd/engine/log/txn_entries.h"
-
 namespace cantle::partd::txn {
 
 constexpr size_t kForgetMax = 4000;  // decisions deleted in one block
@@ -36,11 +34,11 @@ void Resolver::tick() {
   ticks_++;
   std::vector<model::AttemptId> unresolved;
   std::map<model::AssignmentId, std::vector<proto::txn::DecisionId>> finished;
-  if (!engine_.txn_entries().empty())
+  if (!entries_.empty())
     for (const auto& [partition, r] : quorum_.replicas.all()) {
       if (!r->machine->serving()) continue;
       const auto replica = r->assignment;
-      engine_.txn_entries().each_decision(partition, [&](const std::string& key, const model::TxnEntry& decision) {
+      entries_.each_decision(partition, [&](const std::string& key, const model::TxnEntry& decision) {
         const auto [it, is_new] = work_.try_emplace(decision.attempt);
         auto& work = it->second;
         if (is_new) work.left = decision.locks;

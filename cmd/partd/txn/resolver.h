@@ -5,15 +5,16 @@
 #include <map>
 #include <vector>
 
+#include "cmd/partd/engine/log/txn_entries.h"
 #include "cmd/partd/txn/peer_calls.h"
 
 namespace cantle::partd::txn {
 
 class Resolver {
  public:
-  Resolver(io::Loop& loop, store::Engine& engine, const QuorumRequests& quorum, Participant& participant,
+  Resolver(io::Loop& loop, const store::TxnEntries& entries, const QuorumRequests& quorum, Participant& participant,
            PeerCalls& calls)
-      : loop_(loop), engine_(engine), quorum_(quorum), participant_(participant), calls_(calls) {}
+      : loop_(loop), entries_(entries), quorum_(quorum), participant_(participant), calls_(calls) {}
 
   // For a decision that has just been committed.
   void begin(const model::AttemptId& attempt, std::vector<model::TxnKey> locks);
@@ -34,7 +35,7 @@ class Resolver {
   void forget(const quorum::Replica& r, std::vector<proto::txn::DecisionId> decisions);
 
   io::Loop& loop_;
-  store::Engine& engine_;
+  const store::TxnEntries& entries_;
   QuorumRequests quorum_;
   Participant& participant_;
   PeerCalls& calls_;

@@ -42,8 +42,8 @@ class Transactions {
                                 [this](const model::TxnEntry& lock) { calls_.ask_to_yield(lock); }, &large_locks_};
   txn::PartServer server_;
   txn::PeerCalls calls_;
-  txn::Resolver resolver_{loop_, engine_, quorum_, participant_, calls_};
-  txn::LockChecker checker_{loop_, engine_, quorum_, calls_};
+  txn::Resolver resolver_{loop_, engine_.txn_entries(), quorum_, participant_, calls_};
+  txn::LockChecker checker_{loop_, engine_.txn_entries(), quorum_, calls_};
   txn::Coordinators coordinators_;
   txn::LeaderReads reads_{loop_, engine_, quorum_};
   base::Instant tick_at_{};

@@ -1,6 +1,9 @@
 #include "cmd/partd/watch/range_reader.h"
 
+#include "cmd/partd/engine/index/readers.h"
+#include "cmd/partd/engine/log/quorum_logs.h"
 #include "cmd/partd/engine/log/txn_entries.h"
+#include "cmd/partd/engine/replicas.h"
 #include "lib/client/watch/logic/witness.h"
 #include "lib/common/model/key_mapping.h"
 #include "lib/common/model/map/table_config.h"
@@ -81,7 +84,7 @@ bool add_block(Page& page, WatchResult& result, const model::Block& block) {
   return true;
 }
 
-void add_rows(Page& page, WatchResult& result, const store::Engine::ScanRows& rows) {
+void add_rows(Page& page, WatchResult& result, const store::ScanRows& rows) {
   auto& position = result.position;
   for (const auto& [key, row] : rows.rows) {
     // The tombstone of an expired push record has the age of the record in its version.
@@ -172,7 +175,7 @@ base::Result<RangeReader::Span> RangeReader::locate(const Page& page, const Watc
     return older ? older : span;
   }
   // A leader has every committed block, unless its partition has ended.
-  if (const auto own = engine_.quorum_log(log);
+  if (const auto own = engine_.quorum_logs().state(log);
       own && position.lsn > own->end.lsn && !model::CutTable(own->cuts).open())
     return base::fail(model::timeline_change("a recovery discarded the change at LSN " + to_string(*position.lsn)));
   return span;
@@ -208,7 +211,7 @@ std::optional<model::Lsn> RangeReader::oldest_lock(const Page& page, const model
 void RangeReader::mark_synced(const Page& page, WatchPosition& position, const model::PartitionId& log) {
   auto& source = *position.source;
   source.generation = changes_.generation();
-  const auto& tombstones = engine_.tombstone_state(log);
+  const auto& tombstones = engine_.replicas().tombstone_state(log);
   source.horizon.raise(tombstones.horizon, position.keys);
   const auto time = cluster_clock_.time(now());
   if (!time) return;
@@ -257,7 +260,7 @@ base::Status RangeReader::check_tombstones(const Page& page, const WatchPosition
   const auto& source = *position.source;
   // Expiry adds tombstones below the horizon, which last one grace period. Half of it allows for a delayed expiry.
   const auto past = [&](uint64_t grace) { return grace != 0 && now_ms() > source.synced_ms + grace / 2; };
-  const auto& state = engine_.tombstone_state(log);
+  const auto& state = engine_.replicas().tombstone_state(log);
   // mark_ms covers a grace period that was shorter in between, if this replica did the collecting.
   const bool outdated = past(grace_ms(page)) || past(source.grace_ms) || source.synced_ms < state.mark_ms;
   for (const auto& range : state.horizon.ranges) {
@@ -333,7 +336,7 @@ RangeReader::DiskRead RangeReader::read_index(Page& page, WatchResult& result, c
                                  .tombstones = is_push(page),
                                  .records_max = static_cast<uint32_t>(page.room / (2 * kChangeOverhead) + 1),
                                  .bytes_max = page.room};
-    engine_.scan_async(log, range, lifetime_.guard([this, &page, &result, log, done](const auto& rows) {
+    engine_.readers().scan_async(log, range, lifetime_.guard([this, &page, &result, log, done](const auto& rows) {
       const auto& source = result.position.source;
       const auto complete = source && source->rescan ? check_tombstones(page, result.position, log) : base::ok();
       if (rows && complete)

@@ -12,7 +12,7 @@
 //   * What encode_pipe_block makes is what the codec makes of the same message with its block filled in.
 //   * What decodes has one header of a log block with a right checksum, and behind it as many bytes as the header says.
 //   Their own
-//     checksum is not looked at: who takes them does (Engine::take, check_payload).
+//     checksum is not looked at: who takes them does (QuorumLogs::take, check_payload).
 //
 // Threads: any; no state.
 #pragma once

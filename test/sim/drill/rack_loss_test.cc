@@ -13,6 +13,7 @@
 #include <deque>
 
 #include "cmd/partc/tool.h"
+#include "cmd/partd/engine/index/readers.h"
 #include "cmd/routegen/logic/watch.h"
 #include "lib/common/wire/map_sharing.h"
 #include "lib/control/cluster/rebalancer.h"
@@ -185,7 +186,7 @@ class RackWorld final : RackParts, ClusterUser {
         for (const char* value : {"before", "after"}) {
           const auto key = key_after(p.interval.begin, value);
           wait(10s, "key " + key + " of " + map.name + " on " + assignment.server.name, [&] {
-            const auto found = hosts_[number_of(assignment.server)].partd_node->engine()->get(p.id, key);
+            const auto found = hosts_[number_of(assignment.server)].partd_node->engine()->readers().get(p.id, key);
             return found && *found && (*found)->value == value;
           });
         }

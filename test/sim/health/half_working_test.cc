@@ -6,6 +6,8 @@
 // acknowledged value of each key, with the right expiry time.
 #include <gtest/gtest.h>
 
+#include "cmd/partd/engine/index/readers.h"
+#include "cmd/partd/engine/replicas.h"
 #include "cmd/partd/service.h"
 #include "cmd/partd/serving.h"
 #include "test/sim/daemons.h"
@@ -137,13 +139,13 @@ class HalfWorkingWorld : TableWorld {
       const auto report = status(*host);
       if (!report.ready || !report.verdict.fit() || !report.unreachable.empty()) return name + " is not fit";
       auto& engine = *host->partd_node->engine();
-      for (const auto& held : engine.tenures())
+      for (const auto& held : engine.replicas().all())
         if (held.state != store::TenureState::trash && current->partitions.by_assignment(held.id.assignment) == nullptr)
           return name + " keeps an orphan of partition " + to_string(held.id.partition);
       for (const auto& [key, written] : written_) {
         const auto* p = current->find(key);
         if (model::find_assignment(*p, host->id) == nullptr) continue;
-        const auto found = engine.get(p->id, key);
+        const auto found = engine.readers().get(p->id, key);
         if (!found || !*found || (*found)->deleted || (*found)->value != written.value)
           return name + " lacks the last value of key " + key;
         if (std::abs(static_cast<int64_t>((*found)->expires_ms - written.at - kHourMs)) > 15000)

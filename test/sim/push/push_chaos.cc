@@ -1,6 +1,7 @@
 // What strikes a PushWorld.
 #include <algorithm>
 
+#include "cmd/partd/engine/replicas.h"
 #include "lib/common/coord/layout.h"
 #include "test/sim/daemons.h"
 #include "test/sim/push/push_world.h"
@@ -327,7 +328,7 @@ void PushWorld::flip() {
   if (damaged_ != nullptr) {
     auto* engine = damaged_->partd_node ? damaged_->partd_node->engine() : nullptr;
     if (engine == nullptr || !damaged_->partd_node->serving()) return;
-    for (const auto& t : engine->tenures())
+    for (const auto& t : engine->replicas().all())
       if (!t.whole) return;
   }
   Host& h = any_host();

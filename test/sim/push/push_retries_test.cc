@@ -8,6 +8,7 @@
 
 #include <deque>
 
+#include "cmd/partd/engine/index/readers.h"
 #include "lib/client/client.h"
 #include "test/sim/daemons.h"
 #include "test/sim/io/context.h"
@@ -58,7 +59,7 @@ class RetryRounds {
       for (const auto& key : round.keys) {
         const auto& partition = *world_.cluster().maps.current("t")->find(key);
         auto& engine = *world_.host(partition.assignments.front().server.name).partd_node->engine();
-        const auto found = engine.get(partition.id, key).value();
+        const auto found = engine.readers().get(partition.id, key).value();
         if (found && !found->deleted)
           check_value(round, key, found->value, found->version);
         else

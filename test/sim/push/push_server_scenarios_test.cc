@@ -1,4 +1,5 @@
 // Scenarios of servers, their disks and the coordination service (design/scenarios.md).
+#include "cmd/partd/engine/replicas.h"
 #include "lib/common/coord/layout.h"
 #include "test/sim/scenario.h"
 
@@ -147,13 +148,13 @@ TEST(SimPush, s36_a_map_from_the_past_is_refused) {
   s.run(5s);
   for (const char* host : {"p1", "p2", "p3"}) {
     EXPECT_EQ(s.machine(host).installed("t")->txnseq, now);
-    EXPECT_EQ(s.engine(host).tenures().size(), 2u);
+    EXPECT_EQ(s.engine(host).replicas().all().size(), 2u);
   }
   // Nor after a restart: the highest it has seen is on the disk.
   s.kill("p1");
   s.start("p1");
   s.run(5s);
-  EXPECT_EQ(s.engine("p1").tenures().size(), 2u);
+  EXPECT_EQ(s.engine("p1").replicas().all().size(), 2u);
   const auto installed = s.machine("p1").installed("t");
   EXPECT_TRUE(!installed || installed->txnseq == now);
   s.world.cluster().maps.go_back("t", now);

@@ -1,4 +1,5 @@
 // Scenarios of splits, replacements and their operators (design/scenarios.md), as schedules that force the situation.
+#include "cmd/partd/engine/replicas.h"
 #include "test/sim/scenario.h"
 
 namespace cantle::sim {
@@ -240,7 +241,7 @@ TEST(SimPush, s53_a_server_lost_before_a_childs_third_replica_is_filled_costs_no
       return a == nullptr ? std::nullopt : std::optional(a->state);
     };
     EXPECT_EQ(state("p4"), model::AssignmentState::initializing);
-    EXPECT_EQ(s.engine("p3").tenures().size(), 2u) << "p3 gave up its half of the parent";
+    EXPECT_EQ(s.engine("p3").replicas().all().size(), 2u) << "p3 gave up its half of the parent";
     EXPECT_EQ(s.map()->ended.size(), 1u) << "and METADATA forgot of whom the parent was";
     s.kill("p4");
     if (seed % 2 == 0) s.kill("p3");
@@ -256,7 +257,7 @@ TEST(SimPush, s53_a_server_lost_before_a_childs_third_replica_is_filled_costs_no
     EXPECT_EQ(state("p4"), model::AssignmentState::available);
     s.settle();
     EXPECT_TRUE(s.world.wait([&] { return s.map()->ended.empty(); }, 10s));  // the sweep is periodic
-    EXPECT_EQ(s.engine("p3").tenures().size(), 1u);
+    EXPECT_EQ(s.engine("p3").replicas().all().size(), 1u);
   }
 }
 
@@ -270,11 +271,11 @@ TEST(SimPush, s54_nothing_is_dropped_before_the_proof) {
   s.world.oper().replace("t", s.map()->partitions[0].region, "p1", "p4", true);
   s.world.wait([&] { return !model::find_assignment(s.map()->partitions[0], model::ServerId{"p1"}); }, 30s);
   s.run(5s);
-  EXPECT_FALSE(s.engine("p1").tenures().empty()) << "p1 dropped what only it has";
+  EXPECT_FALSE(s.engine("p1").replicas().all().empty()) << "p1 dropped what only it has";
   s.world.cluster().network.heal();
   s.settle();
   EXPECT_GE(s.held("p2", "k005"), alone->version);
-  EXPECT_TRUE(s.engine("p1").tenures().empty());
+  EXPECT_TRUE(s.engine("p1").replicas().all().empty());
 }
 
 // S54, with one replica: what p1 should give up under its old tenure came back to p1 under a new one, and nobody else
@@ -290,10 +291,10 @@ TEST(SimPush, s54_an_old_copy_is_proved_against_the_same_servers_new_one) {
     const auto back = [&] { return model::find_assignment(s.map()->partitions[0], model::ServerId{"p1"}) != nullptr; };
     EXPECT_TRUE(s.world.wait([&] { return back() && s.map()->partitions[0].moves.empty(); }, 30s));
     s.run(1s);
-    EXPECT_EQ(s.engine("p1").tenures().size(), 2u) << "the old copy is gone, and nobody proved anything";
+    EXPECT_EQ(s.engine("p1").replicas().all().size(), 2u) << "the old copy is gone, and nobody proved anything";
     s.world.cluster().start_push(s.world.host("p1"));
     s.settle();
-    EXPECT_EQ(s.engine("p1").tenures().size(), 1u);
+    EXPECT_EQ(s.engine("p1").replicas().all().size(), 1u);
     EXPECT_FALSE(s.held("p1", "k003").none());
   }
 }
@@ -315,14 +316,14 @@ TEST(SimPush, s54_what_is_in_no_log_is_proved_like_the_rest) {
     return model::find_assignment(s.map()->partitions[0], model::ServerId{name}) != nullptr;
   };
   ASSERT_TRUE(s.world.wait([&] { return !on("p1") && s.held("p4", "k005") >= alone->version; }, 30s));
-  ASSERT_TRUE(s.engine("p4").tenures().front().hollow);
+  ASSERT_TRUE(s.engine("p4").replicas().all().front().hollow);
   s.world.host("p1").gone = true;
   s.kill("p1");
   s.world.cluster().network.heal();
   s.world.oper().replace("t", s.map()->partitions[0].region, "p4", "p5", false);
   ASSERT_TRUE(s.world.wait([&] { return !on("p4"); }, 30s));
   s.settle();
-  EXPECT_TRUE(s.engine("p4").tenures().empty());
+  EXPECT_TRUE(s.engine("p4").replicas().all().empty());
   for (const char* name : {"p2", "p3", "p5"}) EXPECT_GE(s.held(name, "k005"), alone->version);
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <set>
 
+#include "cmd/partd/engine/replicas.h"
 #include "test/sim/daemons.h"
 #include "test/sim/sorted_runs.h"
 
@@ -222,8 +223,8 @@ std::string PushWorld::describe() const {
     out += name + (h->gone ? " gone" : h->partd.alive() ? "" : " dead") + "\n";
     auto* engine = h->partd_node ? h->partd_node->engine() : nullptr;
     if (!engine) continue;
-    for (const auto& t : engine->tenures()) {
-      const auto end = engine->log_end(t.id.partition), durable = engine->durable(t.id.partition);
+    for (const auto& t : engine->replicas().all()) {
+      const auto end = engine->replicas().log_end(t.id.partition), durable = engine->replicas().durable(t.id.partition);
       out += "  tenure " + id(t.id.partition) + " " + id(t.id.assignment) + " state " +
              std::to_string(static_cast<int>(t.state)) + " " + to_string(t.interval) + " applied " +
              to_string(t.applied.lsn) + " start " + to_string(t.log_start.lsn) +

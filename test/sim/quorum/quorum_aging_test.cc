@@ -3,6 +3,7 @@
 #include <cstdlib>
 #include <string>
 
+#include "cmd/partd/engine/log/quorum_logs.h"
 #include "lib/control/coord/ring.h"
 #include "test/sim/quorum/quorum_scenario.h"
 
@@ -41,7 +42,7 @@ class QuorumAging : public QuorumScenario {
       ASSERT_TRUE(written) << "after election " << i << ": " << to_string(written.error());
       const size_t limit = world.engine.epochs_kept + 64;  // pruning lags by about a second
       ASSERT_LE(leader->node->replica(0)->log().epochs().size(), limit);
-      ASSERT_LE(leader->node->engine().quorum_log(world.partition_id(0))->epochs.size(), limit);
+      ASSERT_LE(leader->node->engine().quorum_logs().state(world.partition_id(0))->epochs.size(), limit);
     }
     ASSERT_TRUE(sent(*leader, put("k9", "last")));
   }

@@ -5,6 +5,9 @@
 // those cluster runs also treat the index as uncached, so that reads go through the read threads.
 #include <gtest/gtest.h>
 
+#include "cmd/partd/engine/index/readers.h"
+#include "cmd/partd/engine/log/quorum_logs.h"
+#include "cmd/partd/engine/replicas.h"
 #include "lib/control/coord/dir_marker.h"
 #include "test/sim/daemons.h"
 #include "test/sim/quorum/quorum_observer.h"
@@ -67,10 +70,10 @@ class StorageFaults {
   std::string unrepaired() {
     if (!victim_.process.alive() || !victim_.partd->serving()) return victim_.id.name + " does not start";
     auto& engine = victim_.node->engine();
-    for (const auto& t : engine.tenures()) {
+    for (const auto& t : engine.replicas().all()) {
       if (t.state != store::TenureState::live || victim_.node->replica(t.id.partition) == nullptr) continue;
-      if (!engine.quorum_log(t.id.partition)->whole) return victim_.id.name + " is not rebuilt";
-      if (!engine.scan(t.id.partition, {}, [](auto, const auto&) { return true; }))
+      if (!engine.quorum_logs().state(t.id.partition)->whole) return victim_.id.name + " is not rebuilt";
+      if (!engine.readers().scan(t.id.partition, {}, [](auto, const auto&) { return true; }))
         return victim_.id.name + " is not repaired";
     }
     return {};

@@ -1,4 +1,5 @@
 // Scenarios of quorum tables' leaders, logs and disks, each forced in a small quiet world (design/scenarios.md).
+#include "cmd/partd/engine/log/quorum_logs.h"
 #include "test/sim/quorum/quorum_scenario.h"
 #include "test/sim/rpc.h"
 
@@ -10,10 +11,10 @@ using base::Code;
 class QuorumFailover : public QuorumScenario {
  protected:
   model::Lsn durable_end(const QuorumHost& host) {
-    return host.node->engine().quorum_log(world.partition_id(0))->durable.lsn;
+    return host.node->engine().quorum_logs().state(world.partition_id(0))->durable.lsn;
   }
   model::Epoch promised(const QuorumHost& host) {
-    return host.node->engine().quorum_log(world.partition_id(0))->promised;
+    return host.node->engine().quorum_logs().state(world.partition_id(0))->promised;
   }
 };
 
@@ -215,7 +216,9 @@ TEST_F(QuorumFailover, sim_s15_whoever_is_promoted_brings_the_survivors_to_one_l
   EXPECT_EQ(next, with);
   EXPECT_EQ(read(*next, "k9"), "x");
   // By what the log says: a read plans something itself.
-  const auto visible = [&](const QuorumHost& h) { return h.node->engine().quorum_log(world.partition_id(0))->visible; };
+  const auto visible = [&](const QuorumHost& h) {
+    return h.node->engine().quorum_logs().state(world.partition_id(0))->visible;
+  };
   ASSERT_TRUE(world.wait([&, with = with, without = without] { return visible(*without) == end_of(*with); }, 5s))
       << world.describe();
   EXPECT_EQ(read(*without, "k9"), "x");

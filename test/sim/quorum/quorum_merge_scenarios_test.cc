@@ -1,6 +1,8 @@
 // Scenarios of quorum tables' merges, each forced in a small quiet world (design/reshape.md, "Merge").
 #include <gtest/gtest.h>
 
+#include "cmd/partd/engine/index/readers.h"
+#include "cmd/partd/engine/log/quorum_logs.h"
 #include "test/sim/quorum/quorum_scenario.h"
 
 namespace cantle::sim {
@@ -311,8 +313,9 @@ TEST_F(QuorumMergeScenario, sim_s42_who_has_not_both_cuts_is_filled_anew) {
   world.start(*away);
   const auto target = map()->find("x1")->id;
   const auto level = [&] {
-    const auto log = away->node ? away->node->engine().quorum_log(target) : std::nullopt;
-    return log && log->end.lsn.value != 0 && log->end == leader_of("x1")->node->engine().quorum_log(target)->end;
+    const auto log = away->node ? away->node->engine().quorum_logs().state(target) : std::nullopt;
+    return log && log->end.lsn.value != 0 &&
+           log->end == leader_of("x1")->node->engine().quorum_logs().state(target)->end;
   };
   ASSERT_TRUE(world.wait(level, 10s)) << world.describe();
   EXPECT_TRUE(world.wait([&] { return away->rebuilt >= 1; }, 1s));  // told once that is in the journal, too
@@ -335,7 +338,7 @@ TEST_F(QuorumMergeScenario, r16_what_is_made_of_a_damaged_log_is_filled_anew) {
   ASSERT_TRUE(world.wait([&] { return damaged->rebuilt >= 1; }, 10s)) << world.describe();
   const auto value = [&]() -> std::string {
     if (!damaged->node) return "";
-    const auto found = damaged->node->engine().get(target, "a1");
+    const auto found = damaged->node->engine().readers().get(target, "a1");
     return found && *found ? std::string((*found)->value) : "";
   };
   ASSERT_TRUE(world.wait([&] { return value() == "the damaged value"; }, 10s)) << world.describe();

@@ -2,7 +2,9 @@
 
 #include <algorithm>
 
+#include "cmd/partd/engine/log/log_reader.h"
 #include "cmd/partd/engine/log/log_report.h"
+#include "cmd/partd/engine/log/quorum_logs.h"
 #include "cmd/partd/service.h"
 #include "lib/common/base/check.h"
 #include "test/sim/daemons.h"
@@ -50,7 +52,7 @@ bool QuorumObserver::lags(const model::PartitionId& partition) const {
 
 std::optional<model::CopyReport> QuorumObserver::report(const model::PartitionId& partition) {
   const auto* r = find(partition);
-  const auto log = r == nullptr ? std::nullopt : engine_.quorum_log(partition);
+  const auto log = r == nullptr ? std::nullopt : engine_.quorum_logs().state(partition);
   if (!log) return std::nullopt;
   model::CopyReport c;
   c.server = host_.id;
@@ -112,10 +114,10 @@ void QuorumObserver::logged(std::string_view event, Process::LogFields fields) {
 
 void QuorumObserver::see(const Replica& r, Commit& e) {
   // A leader counts itself (S5); a follower may be told before it is durable here.
-  if (r.machine->serving() && e.lsn > engine_.quorum_log(r.partition)->durable.lsn)
+  if (r.machine->serving() && e.lsn > engine_.quorum_logs().state(r.partition)->durable.lsn)
     world_.violation(host_.id.name + " leads and commits LSN " + to_string(e.lsn) +
                      ", which is not durable on it (S5)");
-  const auto point = engine_.point_at(r.partition, e.lsn);
+  const auto point = engine_.log_reader().point_at(r.partition, e.lsn);
   if (point && r.machine->serving() && r.machine->election().leads() && point->epoch < *r.machine->election().leads())
     world_.violation(host_.id.name + " leads and commits a block of an older epoch by itself, up to LSN " +
                      to_string(e.lsn) + " (S14)");
@@ -124,7 +126,7 @@ void QuorumObserver::see(const Replica& r, Commit& e) {
 
 // What a replica says that it has, a leader counts (S5).
 void QuorumObserver::check_durable(const Replica& r, const model::LogPoint& point) {
-  if (point.lsn > engine_.quorum_log(r.partition)->durable.lsn)
+  if (point.lsn > engine_.quorum_logs().state(r.partition)->durable.lsn)
     world_.violation(host_.id.name + " says that it has LSN " + to_string(point.lsn) + ", which is not durable (S5)");
 }
 
@@ -142,13 +144,13 @@ void QuorumObserver::see(const Replica& r, Reply& e) {
 }
 
 void QuorumObserver::see(const Replica& r, InstallSnapshot&) {
-  const auto log = engine_.quorum_log(r.partition);
+  const auto log = engine_.quorum_logs().state(r.partition);
   before_install_[r.assignment] = {log->durable, log->commit};
 }
 
 void QuorumObserver::check_installed(const Replica& r) {
   const auto& before = before_install_.at(r.assignment);
-  const auto log = engine_.quorum_log(r.partition);
+  const auto log = engine_.quorum_logs().state(r.partition);
   if (model::token_of(log->end) < model::token_of(before.durable) || log->commit < before.commit)
     world_.violation(host_.id.name + " puts a snapshot of LSN " + to_string(log->end.lsn) +
                      " in the place of a log that ended at " + to_string(before.durable.lsn) + " (S5)");

@@ -7,6 +7,9 @@
 #include <optional>
 #include <string_view>
 
+#include "cmd/partd/engine/index/readers.h"
+#include "cmd/partd/engine/log/log_reader.h"
+#include "cmd/partd/engine/log/quorum_logs.h"
 #include "test/sim/quorum/quorum_observer.h"
 #include "test/sim/quorum/quorum_world.h"
 
@@ -48,7 +51,7 @@ class QuorumScenario : public testing::Test {
       world.ledger.asked(filler);
       ASSERT_TRUE(sent(*world.leader(0), filler).has_value());
       world.scheduler.run_for(50ms);
-      const auto blocks = world.leader(0)->node->engine().read_log(world.partition_id(0), lsn.next(), 1);
+      const auto blocks = world.leader(0)->node->engine().log_reader().read_log(world.partition_id(0), lsn.next(), 1);
       if (!blocks && blocks.error().code == base::Code::not_found) return;
     }
     FAIL() << "all of the log is kept";
@@ -103,7 +106,7 @@ class QuorumScenario : public testing::Test {
     return answer ? *answer : base::fail(base::Code::cancelled, "never answered");
   }
   std::optional<std::string> read(const QuorumHost& from, const std::string& key) {
-    const auto found = from.node->engine().get(world.partition_id(0), key);
+    const auto found = from.node->engine().readers().get(world.partition_id(0), key);
     EXPECT_TRUE(found.has_value());
     if (!found || !*found || (*found)->deleted) return std::nullopt;
     return std::string((*found)->value);
@@ -165,7 +168,9 @@ class QuorumScenario : public testing::Test {
     for (const auto& other : world.hosts)
       if (other.get() != &host) world.network.cut_both(host.id.name, other->id.name);
   }
-  model::Lsn end_of(const QuorumHost& host) { return host.node->engine().quorum_log(world.partition_id(0))->end.lsn; }
+  model::Lsn end_of(const QuorumHost& host) {
+    return host.node->engine().quorum_logs().state(world.partition_id(0))->end.lsn;
+  }
   // The leader is cut off, and then has this in its log, where nobody else has it.
   void has_alone(const QuorumWrite& write, Answer* answer) {
     cut_off(*leader);
@@ -176,7 +181,7 @@ class QuorumScenario : public testing::Test {
 
   // All that the leader has in its log is seen there. By what the log says: a read plans something itself.
   bool shows_all(const QuorumHost& host) {
-    const auto log = host.node ? host.node->engine().quorum_log(world.partition_id(0)) : std::nullopt;
+    const auto log = host.node ? host.node->engine().quorum_logs().state(world.partition_id(0)) : std::nullopt;
     return log && log->visible == end_of(*leader);
   }
   bool told_yes(const Answer& answer) const { return answer && answer->has_value(); }

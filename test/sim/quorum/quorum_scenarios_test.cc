@@ -1,6 +1,8 @@
 // Scenarios of quorum tables' writes, each forced in a small quiet world (design/scenarios.md).
 #include <tuple>
 
+#include "cmd/partd/engine/log/quorum_logs.h"
+#include "cmd/partd/engine/replicas.h"
 #include "lib/store/journal/journal_format.h"
 #include "test/sim/quorum/quorum_scenario.h"
 
@@ -174,7 +176,7 @@ TEST_F(QuorumScenario, sim_s24_what_waited_for_a_leader_is_judged_by_what_it_fou
   const auto before = end_of(*a);
   world.network.cut_both(leader->id.name, b->id.name);
   send(*leader, known, &lost);
-  const auto durable = [&, a = a] { return a->node->engine().quorum_log(world.partition_id(0))->durable.lsn; };
+  const auto durable = [&, a = a] { return a->node->engine().quorum_logs().state(world.partition_id(0))->durable.lsn; };
   ASSERT_TRUE(world.wait([&] { return durable() > before; }, 300ms));  // b may be first in the chain
   world.kill(*leader);                                                 // before anybody heard that it is committed
   const auto leads = [&, a = a] { return a->node->replica(0)->election().leads().has_value(); };
@@ -197,7 +199,7 @@ class QuorumForgets : public QuorumScenario {
  protected:
   explicit QuorumForgets(const QuorumChaos& chaos = forgetful()) : QuorumScenario(chaos) {}
   bool level(const QuorumHost& host) {
-    const auto mine = host.node ? host.node->engine().quorum_log(world.partition_id(0)) : std::nullopt;
+    const auto mine = host.node ? host.node->engine().quorum_logs().state(world.partition_id(0)) : std::nullopt;
     return mine && mine->visible == end_of(*world.leader(0));
   }
 };
@@ -272,7 +274,8 @@ TEST_F(QuorumDamagedSource, a_snapshot_that_meets_a_damaged_record_starts_again_
   for (const auto* key : {"a", "b", "c", "z"}) ASSERT_TRUE(sent(*leader, put(key, std::string(3000, '.'))));
   ASSERT_NO_FATAL_FAILURE(write_until_forgotten(end));
   world.start(*away);
-  ASSERT_TRUE(world.wait([&] { return away->node->engine().refilled(world.partition_id(0)).snapshot != 0; }, 5s));
+  ASSERT_TRUE(
+      world.wait([&] { return away->node->engine().replicas().refilled(world.partition_id(0)).snapshot != 0; }, 5s));
   auto& last_row = leader->index.dbs[static_cast<size_t>(store::Db::records)].rbegin()->second;
   last_row.back().value->back() ^= 1;
   ASSERT_TRUE(world.wait([&] { return away->rebuilt == 1 && level(*away); }, 5s)) << world.describe();
@@ -290,7 +293,7 @@ TEST_F(QuorumForgets, a_rebuild_is_gone_on_with_in_another_life) {
   world.kill(*away);
   ASSERT_NO_FATAL_FAILURE(write_until_forgotten(end));
   world.start(*away);
-  const auto place = [&] { return away->node->engine().refilled(world.partition_id(0)); };
+  const auto place = [&] { return away->node->engine().replicas().refilled(world.partition_id(0)); };
   for (int life = 0; life < 3 && away->rebuilt == 0; ++life) {
     ASSERT_TRUE(world.wait([&] { return away->rebuilt > 0 || (away->node && place().snapshot != 0); }, 10s));
     if (away->rebuilt > 0) break;
@@ -313,8 +316,9 @@ TEST_F(QuorumForgets, sim_s11_a_snapshot_that_ends_during_an_election_is_not_ack
   ASSERT_NO_FATAL_FAILURE(write_until_forgotten(end));
   world.start(*follower);
   const auto id = world.partition_id(0);
-  ASSERT_TRUE(world.wait([&] { return follower->node && follower->node->engine().refilled(id).snapshot != 0; }, 10s));
-  const auto promised = [&] { return follower->node->engine().quorum_log(id)->promised; };
+  ASSERT_TRUE(world.wait(
+      [&] { return follower->node && follower->node->engine().replicas().refilled(id).snapshot != 0; }, 10s));
+  const auto promised = [&] { return follower->node->engine().quorum_logs().state(id)->promised; };
   const auto old_promise = promised();
 
   // The leader does not learn of the election, and the follower does not learn its outcome.
@@ -339,7 +343,8 @@ class QuorumRebuilds : public QuorumForgets {
     world.kill(*away);
     ASSERT_NO_FATAL_FAILURE(write_until_forgotten(end));
     world.start(*away);
-    ASSERT_TRUE(world.wait([&] { return away->node && away->node->engine().refilled(world.partition_id(0)).all; }, 10s))
+    ASSERT_TRUE(world.wait(
+        [&] { return away->node && away->node->engine().replicas().refilled(world.partition_id(0)).all; }, 10s))
         << world.describe();
     world.kill(*away);
     ASSERT_EQ(away->rebuilt, 0U);
@@ -378,7 +383,7 @@ TEST_F(QuorumScenario, r16_what_a_damaged_log_lacks_comes_from_another) {
   ASSERT_TRUE(sent(*leader, put("k9", "the damaged value")).has_value());
   for (int i = 0; i < 5; ++i) ASSERT_TRUE(sent(*leader, put("k8", "later")).has_value());
   ASSERT_NO_FATAL_FAILURE(restart_damaged(*damaged, "the damaged value"));
-  const auto log = [&] { return damaged->node->engine().quorum_log(world.partition_id(0)); };
+  const auto log = [&] { return damaged->node->engine().quorum_logs().state(world.partition_id(0)); };
   ASSERT_TRUE(world.wait([&] { return damaged->node && log().has_value(); }, 2s));
   EXPECT_FALSE(log()->whole);
   EXPECT_TRUE(log()->known);
@@ -396,7 +401,7 @@ TEST_F(QuorumScenario, r16_what_was_mended_is_there_when_its_server_dies_at_once
   for (const auto* value : {"the damaged value", "later", "latest"})
     ASSERT_TRUE(sent(*leader, put("k9", value)).has_value());
   ASSERT_NO_FATAL_FAILURE(restart_damaged(*damaged, "the damaged value"));
-  const auto log = [&] { return damaged->node->engine().quorum_log(world.partition_id(0)); };
+  const auto log = [&] { return damaged->node->engine().quorum_logs().state(world.partition_id(0)); };
   ASSERT_TRUE(world.wait([&] { return damaged->node && log().has_value() && log()->whole; }, 2s));
   EXPECT_EQ(damaged->mended, 1U);
   world.kill(*damaged);
@@ -419,7 +424,7 @@ TEST_F(QuorumScenario, r16_one_whose_seal_may_be_lost_obeys_nobody_before_it_has
   ASSERT_TRUE(world.wait([&, a = a, b = b] { return elected(*a) || elected(*b); }, 2s)) << world.describe();
   auto* winner = elected(*a) ? a : b;
   auto* damaged = winner == a ? b : a;
-  const auto log = [&] { return damaged->node->engine().quorum_log(world.partition_id(0)); };
+  const auto log = [&] { return damaged->node->engine().quorum_logs().state(world.partition_id(0)); };
   ASSERT_GT(log()->promised, log()->end.epoch);
   const auto end = damaged->node->engine().status().head;  // the seal stands before it
   for (const auto* one : {leader, damaged}) cut_pair(*winner, *one);

@@ -1,6 +1,10 @@
 // Scenarios of quorum tables' splits, each forced in a small quiet world (design/scenarios.md, C).
 #include <gtest/gtest.h>
 
+#include "cmd/partd/engine/index/readers.h"
+#include "cmd/partd/engine/log/quorum_logs.h"
+#include "cmd/partd/engine/replicas.h"
+#include "cmd/partd/engine/tenures.h"
 #include "test/sim/quorum/quorum_scenario.h"
 
 namespace cantle::sim {
@@ -68,7 +72,7 @@ TEST_F(QuorumSplitScenario, who_has_nothing_of_a_child_yet_answers_nothing_at_an
   EXPECT_FALSE(world.wait([&] { return get(late, "x", true).has_value(); }, 3s));
   const auto* copy = late.node->replica(child);
   EXPECT_TRUE(copy == nullptr ||
-              copy->may_read_any(late.node->engine().visible(child)).error().code == Code::catching_up);
+              copy->may_read_any(late.node->engine().replicas().visible(child)).error().code == Code::catching_up);
   world.network.heal();
   ASSERT_TRUE(world.wait([&] { return get(late, "x", true).has_value(); }, 10s)) << world.describe();
   EXPECT_EQ(get(late, "x", true)->value, "7");
@@ -245,12 +249,12 @@ TEST_F(QuorumSplitScenario, sim_s46_who_lacks_the_end_of_the_parent_does_not_go_
         [&] {
           const auto* led = world.leader(id);
           if (led == nullptr || !away->node || away->node->replica(id) == nullptr) return false;
-          const auto log = away->node->engine().quorum_log(id);
-          return log && !away->node->lags(id) && log->visible == led->node->engine().quorum_log(id)->end.lsn;
+          const auto log = away->node->engine().quorum_logs().state(id);
+          return log && !away->node->lags(id) && log->visible == led->node->engine().quorum_logs().state(id)->end.lsn;
         },
         8s))
         << key << world.violated() << world.describe();
-    const auto found = away->node->engine().get(id, key);
+    const auto found = away->node->engine().readers().get(id, key);
     EXPECT_TRUE(found && *found && !(*found)->deleted) << key;
   }
 }
@@ -266,7 +270,8 @@ TEST_F(QuorumSplitScenario, a_server_that_missed_a_split_catches_up_after_an_ind
   world.start(late);
   bool aside = false;
   auto& engine = late.node->engine();
-  ASSERT_TRUE(engine.set_aside(engine.tenures().front().id, true, [&](const auto& done) { aside = done.has_value(); }));
+  ASSERT_TRUE(engine.tenures().set_aside(engine.replicas().all().front().id, true,
+                                         [&](const auto& done) { aside = done.has_value(); }));
   ASSERT_TRUE(world.wait([&] { return aside; }, 2s));
   world.kill(late);
   late.index.damaged = "index: damaged";
@@ -415,7 +420,7 @@ TEST_F(QuorumJournalSplitScenario, r16_a_divide_that_is_damaged_once_nobody_know
   world.start(damaged);
   const auto has_all = [&] {
     return damaged.node && std::all_of(map()->partitions.begin(), map()->partitions.end(), [&](const auto& p) {
-             const auto log = damaged.node->engine().quorum_log(p.id);
+             const auto log = damaged.node->engine().quorum_logs().state(p.id);
              return log && log->whole;
            });
   };
@@ -455,7 +460,7 @@ class QuorumDamagedSplitScenario : public QuorumSplitScenario {
     EXPECT_EQ(again->outcome.value, 6);
     const auto votes = [&] {
       return std::all_of(map()->partitions.begin(), map()->partitions.end(), [&](const auto& p) {
-        const auto log = damaged->node->engine().quorum_log(p.id);
+        const auto log = damaged->node->engine().quorum_logs().state(p.id);
         return log && log->whole && log->end.lsn.value != 0;
       });
     };
@@ -528,7 +533,7 @@ TEST_F(QuorumSplitMoveScenario, a_parent_aside_is_given_up_when_its_children_wen
   };
   ASSERT_TRUE(world.wait(lags, 3s)) << world.describe();
   ASSERT_NO_FATAL_FAILURE(replace_everywhere(*away, spare));
-  EXPECT_TRUE(world.wait([&] { return away->node->engine().tenures().empty(); }, 5s));
+  EXPECT_TRUE(world.wait([&] { return away->node->engine().replicas().all().empty(); }, 5s));
 }
 
 }  // namespace

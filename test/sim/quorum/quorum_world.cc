@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "cmd/partd/engine/log/quorum_logs.h"
+#include "cmd/partd/engine/replicas.h"
 #include "lib/common/base/check.h"
 #include "lib/common/model/map/buckets.h"
 #include "test/sim/daemons.h"
@@ -462,7 +464,7 @@ void QuorumWorld::flip() {
     for (const auto& map : maps_)
       for (const auto& at : map->partitions) {
         if (find_assignment(at, damaged_->id) == nullptr) continue;
-        const auto log = damaged_->node->engine().quorum_log(at.id);
+        const auto log = damaged_->node->engine().quorum_logs().state(at.id);
         if (!log || !log->whole || damaged_->node->lags(at.id)) return;
       }
   }
@@ -597,7 +599,7 @@ bool QuorumWorld::all_vote() const {
 std::optional<std::string> QuorumWorld::left_behind() const {
   for (const auto& host : hosts) {
     if (!host->process.alive() || !host->node) return host->id.name + " is dead";
-    for (const auto& t : host->node->engine().tenures()) {
+    for (const auto& t : host->node->engine().replicas().all()) {
       const auto* at = maps_[*find(t.table)]->find(t.id.partition);
       if (at != nullptr && find_assignment(*at, t.id.assignment) != nullptr) continue;
       return host->id.name + " keeps a copy of partition " + to_string(t.id.partition) +
@@ -628,7 +630,7 @@ void QuorumWorld::compare(size_t p, const model::Partition& at, std::vector<Quor
   // Where the overlay was full, the index has to catch up first.
   const auto shown = [&] {
     return std::all_of(having.begin(), having.end(), [&](const auto* host) {
-      const auto log = host->node ? host->node->engine().quorum_log(at.id) : std::nullopt;
+      const auto log = host->node ? host->node->engine().quorum_logs().state(at.id) : std::nullopt;
       return log && log->visible == log->end.lsn;
     });
   };
@@ -652,10 +654,10 @@ void QuorumWorld::compare(size_t p, const model::Partition& at, std::vector<Quor
     range.records_max = 100000;
     range.bytes_max = SIZE_MAX;
     auto& e = host->node->engine();
-    const auto visible = e.quorum_log(at.id);
+    const auto visible = e.quorum_logs().state(at.id);
     if (!visible || visible->visible != visible->end.lsn)
       return violation(host->id.name + " does not show all that is committed");
-    const auto end = e.scan(at.id, range, [&](std::string_view key, const store::Found& found) {
+    const auto end = e.readers().scan(at.id, range, [&](std::string_view key, const store::Found& found) {
       if (host == &first && !found.deleted) leaf.held[std::string(key)] = {found.version, std::string(found.value)};
       rows.emplace_back(key,
                         std::string(found.version.view()) + (found.deleted ? "-" : "+") + std::string(found.value));

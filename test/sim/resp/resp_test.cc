@@ -10,6 +10,7 @@
 
 #include <deque>
 
+#include "cmd/partd/engine/index/readers.h"
 #include "cmd/partd/engine/log/txn_entries.h"
 #include "lib/common/model/map/redis_format.h"
 #include "test/sim/quorum/quorum_observer.h"
@@ -252,7 +253,7 @@ class RespWorld {
         found = row.expires_ms != 0;
         return !found;
       };
-      if (leader == nullptr || !leader->node->engine().scan(partition.id, {}, examine) || found) return true;
+      if (leader == nullptr || !leader->node->engine().readers().scan(partition.id, {}, examine) || found) return true;
     }
     return false;
   }

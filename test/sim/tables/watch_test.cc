@@ -3,6 +3,7 @@
 // Consumers are prompt, filtering or slow. Replaying each watch must reproduce the table.
 #include <gtest/gtest.h>
 
+#include "cmd/partd/engine/index/readers.h"
 #include "lib/client/watch/logic/watcher.h"
 #include "test/sim/daemons.h"
 #include "test/sim/push/push_world.h"
@@ -189,7 +190,7 @@ std::string compare_with_replicas(PushWorld& world, bool loses_writes, const Wat
   for (const auto& partition : map->partitions) {
     const auto& node = world.host(partition.assignments.front().server.name).partd_node;
     if (!node || !node->engine() ||
-        !node->engine()->scan(partition.id, {.from = "", .to = "", .bytes_max = SIZE_MAX}, check))
+        !node->engine()->readers().scan(partition.id, {.from = "", .to = "", .bytes_max = SIZE_MAX}, check))
       return "a replica cannot be read";
   }
   for (const auto& [key, event] : newest)

@@ -16,6 +16,9 @@
 #include <string>
 #include <vector>
 
+#include "cmd/partd/engine/index/expiry_finder.h"
+#include "cmd/partd/engine/index/readers.h"
+#include "cmd/partd/engine/index/sweeper.h"
 #include "lib/common/model/messages/repair_messages.h"
 #include "lib/common/model/messages/txn_messages.h"
 #include "test/sim/daemons.h"
@@ -98,7 +101,7 @@ class AgingTable : protected TableWorld {
     const auto current = map();
     const auto add = [&](std::string_view key, const store::Found&) { return keys.emplace(key).second; };
     for (const auto& p : current->partitions)
-      if (engine == nullptr || !engine->scan(p.id, all, add)) return std::nullopt;
+      if (engine == nullptr || !engine->readers().scan(p.id, all, add)) return std::nullopt;
     return keys;
   }
   bool all_store(const Keys& keys, bool tombstones) {
@@ -192,8 +195,9 @@ class EarlyCollectionWorld : AgingTable {
              wire::decode<model::RepairRead>(rpc->params).value().hashes.size() != 1;
     });
     if (auto* engine = engine_of(host))
-      engine->sweep(partition, {"", [key](std::string_view k, const store::Found&) { return k == key; }, true},
-                    [](const auto&) {});
+      engine->sweeper().sweep(partition,
+                              {"", [key](std::string_view k, const store::Found&) { return k == key; }, true},
+                              [](const auto&) {});
     scheduler_.run_for(100ms);
     auto reply = send(host, "repair.check", wire::encode(model::RepairCheck{partition, "", model::RepairMode::repair}));
     scheduler_.run_for(20ms);
@@ -320,7 +324,7 @@ TEST_F(SimAgingTable, followers_are_ready_to_expire_records_after_a_restart_and_
   reshape(0, Reshape::split);
   wait(15s, [] { return false; });
   for (const auto& [name, host] : cluster_.hosts) {
-    const auto due = host->partd_node->engine()->next_expiries();
+    const auto due = host->partd_node->engine()->expiry_finder().next_expiries();
     EXPECT_EQ(due.size(), 2U) << name;
     for (const auto& [partition, due_ms] : due) EXPECT_GE(due_ms, written_ms + 19000) << name;
   }

@@ -7,6 +7,8 @@
 
 #include <deque>
 
+#include "cmd/partd/engine/index/readers.h"
+#include "cmd/partd/engine/index/sweeper.h"
 #include "test/sim/daemons.h"
 #include "test/sim/seeds.h"
 #include "test/sim/table_world.h"
@@ -179,9 +181,9 @@ class TtlWorld : TableWorld {
         store::ScanRange all;
         all.tombstones = true;
         std::map<std::string, base::WallMs> rows;
-        const auto end = host.partd_node->engine()->scan(p.id, all, [&](std::string_view key, const store::Found& f) {
-          return rows.emplace(key, f.expires_ms).second;
-        });
+        const auto end = host.partd_node->engine()->readers().scan(
+            p.id, all,
+            [&](std::string_view key, const store::Found& f) { return rows.emplace(key, f.expires_ms).second; });
         if (!end) return host.id.name + ": " + end.error().text;
         for (const auto& key : keys_) {
           if (!p.interval.contains(key.name)) continue;
@@ -217,7 +219,7 @@ TEST(SimTtl, an_expired_record_is_deleted_although_the_disks_are_full) {
     cluster.scheduler.run_for(2s);
     for (const auto& [name, host] : cluster.hosts) host->medium.faults().bytes_max = 0;
     cluster.scheduler.run_for(30s);
-    EXPECT_EQ(cluster.host("p1").partd_node->engine()->expiring().size(), 0U);
+    EXPECT_EQ(cluster.host("p1").partd_node->engine()->sweeper().expiring().size(), 0U);
     EXPECT_EQ(world.get_at("p1", model::Level::majority), "no such key");
   }
 }

@@ -3,6 +3,7 @@
 
 #include <vector>
 
+#include "cmd/partd/engine/index/pins.h"
 #include "cmd/partd/kept_scans.h"
 #include "cmd/partd/marks/logic/reader_queue.h"
 #include "lib/common/model/txn_failure.h"

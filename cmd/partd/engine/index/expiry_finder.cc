@@ -4,6 +4,10 @@
 #include <utility>
 #include <vector>
 
+#include "cmd/partd/engine/catalog.h"
+#include "cmd/partd/engine/index/expiry_indexer.h"
+#include "cmd/partd/engine/index/memtable.h"
+#include "cmd/partd/engine/index/readers.h"
 #include "lib/common/base/bytes.h"
 #include "lib/common/model/expiry.h"
 #include "lib/store/index/content.h"
@@ -29,14 +33,14 @@ struct ExpiryFinder::Search {
   model::PartitionId partition;
   ExpiryEntry from;
   base::WallMs now = 0;
-  Engine::Swept done;
+  Sweeper::Swept done;
   Part part;                     // a page stays within one part
   std::shared_ptr<Index> index;  // outlives the reader
   std::shared_ptr<Reader> reader;
   std::vector<ExpiryEntry> due, stale;
   bool needs_tidy = false;
   base::Status status = base::ok();
-  Engine::SweepPage page;
+  SweepPage page;
 
   base::Status read_entries(bool bound_is_exact) {
     TRY_ASSIGN(auto read, read_expiries(*reader, part, from, now, kSweepPageRows));
@@ -89,7 +93,7 @@ bool ExpiryFinder::may_have_expired(const model::PartitionId& partition, std::st
 }
 
 void ExpiryFinder::find(const model::PartitionId& partition, const std::string& from, base::WallMs now,
-                        Engine::Swept done) {
+                        Sweeper::Swept done) {
   const auto search = std::make_shared<Search>();
   search->partition = partition;
   search->from = decode_expiry_position(from);

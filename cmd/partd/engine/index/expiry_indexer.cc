@@ -4,6 +4,7 @@
 #include <optional>
 #include <utility>
 
+#include "cmd/partd/engine/index/sweeper.h"
 #include "lib/store/index/content.h"
 
 namespace cantle::store {

@@ -1,6 +1,14 @@
 #include "cmd/partd/engine/index/index_integrity.h"
 
+#include "cmd/partd/engine/catalog.h"
+#include "cmd/partd/engine/health.h"
+#include "cmd/partd/engine/index/index_writer.h"
+#include "cmd/partd/engine/index/readers.h"
+#include "cmd/partd/engine/index/sweeper.h"
+#include "cmd/partd/engine/log/change_log.h"
+#include "cmd/partd/engine/replicas.h"
 #include "lib/common/wire/block.h"
+#include "lib/store/index/checked_index.h"
 #include "lib/store/index/content.h"
 #include "lib/store/index/row_checksum.h"
 
@@ -92,8 +100,8 @@ void IndexIntegrity::run(TxnGroup::Task task) {
   index_writer_.index_txn(std::move(task), [this](const base::Status&) { busy_ = false; });
 }
 
-std::vector<Engine::Damage> IndexIntegrity::damaged() const {
-  std::vector<Engine::Damage> out;
+std::vector<IndexIntegrity::Damage> IndexIntegrity::damaged() const {
+  std::vector<Damage> out;
   constexpr size_t kPrefix = sizeof(model::ExtentId::value);
   for (const auto& range : catalog_.index()->health().damaged)
     for (const auto& [partition, log] : catalog_.live())
@@ -106,6 +114,8 @@ std::vector<Engine::Damage> IndexIntegrity::damaged() const {
 
 base::Status IndexIntegrity::replace(const model::PartitionId& partition, const model::Interval& interval,
                                      std::string records, Done done) {
+  done = changes_.bypassing(partition, std::move(done));
+  sweeper_.note_replaced(partition, interval, Replicas(catalog_).visible(partition));
   TRY_ASSIGN(const Log* log, catalog_.readable(partition));
   if (health_.failed() || health_.closing()) return base::fail(base::Code::unavailable, "the server is stopping");
   if (health_.read_only()) return base::fail(base::Code::read_only, health_.read_only_reason());

@@ -3,6 +3,7 @@
 #include <memory>
 #include <utility>
 
+#include "cmd/partd/engine/catalog.h"
 #include "lib/common/base/bytes.h"
 #include "lib/common/base/footprint.h"
 #include "lib/store/index/content.h"
@@ -97,6 +98,26 @@ void PageLoader::finish(const std::shared_ptr<Batch>& batch) {
 void PageLoader::answer(const std::shared_ptr<Batch>& batch, size_t from) {
   while (from < batch->done.size() && !readers_.turn_is_full()) batch->done[from++]();
   if (from < batch->done.size()) env_.executor.defer(env_.lifetime.guard([this, batch, from] { answer(batch, from); }));
+}
+
+void PageLoader::get_async(const model::PartitionId& partition, std::string_view key,
+                           std::function<void(base::Result<std::optional<Fetched>>)> done) {
+  if (catalog_.index()->cold())
+    return load_for_get(partition, key, [this, partition, kept = std::string(key), done = std::move(done)] {
+      done(readers_.get(partition, kept).transform([](const std::optional<Found>& f) -> std::optional<Fetched> {
+        if (!f) return std::nullopt;
+        return Fetched{f->deleted, f->version, std::string(f->value), f->flags, f->expires_ms};
+      }));
+    });
+  ScanRange range;
+  range.from = std::string(key);
+  range.to = range.from + '\0';
+  range.tombstones = true;
+  readers_.scan_async(partition, range, [done = std::move(done)](base::Result<ScanRows> rows) {
+    if (!rows) return done(base::fail(std::move(rows).error()));
+    if (rows->rows.empty()) return done(std::nullopt);
+    done(std::move(rows->rows.front().record));
+  });
 }
 
 }  // namespace cantle::store

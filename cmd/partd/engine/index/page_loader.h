@@ -6,6 +6,7 @@
 
 #include <functional>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -24,9 +25,13 @@ class PageLoader {
   PageLoader(const Environment& env, Catalog& catalog, Readers& readers)
       : env_(env), catalog_(catalog), readers_(readers) {}
 
+  // Brings the keys' records into memory. `done` runs on the loop, never inside the call.
   void load(const model::PartitionId& partition, std::span<const std::string_view> keys, std::function<void()> done);
   // Cheaper, but only a get from within `done` is sure not to wait for the disk.
   void load_for_get(const model::PartitionId& partition, std::string_view key, std::function<void()> done);
+  // Readers::get() without blocking the loop.
+  void get_async(const model::PartitionId& partition, std::string_view key,
+                 std::function<void(base::Result<std::optional<Fetched>>)> done);
   uint64_t loaded() const { return loaded_; }
 
  private:

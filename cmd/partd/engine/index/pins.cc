@@ -5,6 +5,9 @@
 #include <set>
 #include <utility>
 
+#include "cmd/partd/engine/catalog.h"
+#include "cmd/partd/engine/index/applier.h"
+#include "cmd/partd/engine/index/memtable.h"
 #include "lib/store/index/scan.h"
 
 namespace cantle::store {
@@ -44,7 +47,7 @@ struct PinnedIndex {
   }
 };
 
-struct Engine::Pin::State {
+struct Pin::State {
   std::shared_ptr<PinnedIndex> shared;
   std::vector<Part> parts;
   std::map<model::ExtentId, std::shared_ptr<const TombstoneRuns::Ranges>> runs;
@@ -52,20 +55,24 @@ struct Engine::Pin::State {
   model::Lsn at;
 };
 
-model::Lsn Engine::Pin::at() const { return state_->at; }
+model::Lsn Pin::at() const { return state_->at; }
 
-const model::Interval& Engine::Pin::interval() const { return state_->interval; }
+const model::Interval& Pin::interval() const { return state_->interval; }
 
-const std::vector<Part>& Engine::Pin::parts() const { return state_->parts; }
+const std::vector<Part>& Pin::parts() const { return state_->parts; }
 
-uint64_t Engine::Pin::moment() const { return state_->shared->moment; }
+uint64_t Pin::moment() const { return state_->shared->moment; }
 
-base::Result<Engine::Pin> Pins::pin_now(const model::PartitionId& partition) {
-  TRY_ASSIGN(const auto pins, pin_together({partition}));
-  return pins.front();
+// Durable blocks go into the index first, if there is room, so that little of the memtable has to be kept.
+void Pins::pin(const model::PartitionId& partition, std::function<void(base::Result<Pin>)> done) {
+  const auto take = [this, partition, done = std::move(done)](base::Status drained) {
+    if (!drained) return done(base::fail(std::move(drained).error()));
+    done(pin_together({partition}).transform([](const std::vector<Pin>& pins) { return pins.front(); }));
+  };
+  applier_.drain(take, /*or_full=*/true);
 }
 
-base::Result<std::vector<Engine::Pin>> Pins::pin_together(const std::vector<model::PartitionId>& partitions) {
+base::Result<std::vector<Pin>> Pins::pin_together(const std::vector<model::PartitionId>& partitions) {
   std::vector<const Log*> logs;
   for (const auto& partition : partitions) {
     TRY_ASSIGN(logs.emplace_back(), catalog_.readable(partition));
@@ -84,11 +91,11 @@ base::Result<std::vector<Engine::Pin>> Pins::pin_together(const std::vector<mode
   TRY(shared->reader->renew());
   shared->overlay = memtable_.overlay().snapshot();
   shared->moment = memtable_.range_counts().now();
-  std::vector<Engine::Pin> pins;
+  std::vector<Pin> pins;
   for (const auto* log : logs) {
-    Engine::Pin::State state{shared, log->row().parts, {}, log->row().interval, log->seen()};
+    Pin::State state{shared, log->row().parts, {}, log->row().interval, log->seen()};
     for (const auto& part : state.parts) state.runs[part.extent] = memtable_.tombstone_runs().view(part.extent);
-    pins.push_back(Engine::Pin(std::make_shared<Engine::Pin::State>(std::move(state))));
+    pins.push_back(Pin(std::make_shared<Pin::State>(std::move(state))));
   }
   return pins;
 }
@@ -106,12 +113,11 @@ void Pins::report(EngineStatus& status) const {
   }
 }
 
-void Pins::scan_pin(const Engine::Pin& pin, const ScanRange& range,
-                    std::function<void(base::Result<Engine::ScanRows>)> done) {
+void Pins::scan_async(const Pin& pin, const ScanRange& range, std::function<void(base::Result<ScanRows>)> done) {
   struct Work {
-    std::shared_ptr<Engine::Pin::State> state;
+    std::shared_ptr<Pin::State> state;
     ScanPlan plan;
-    base::Result<Engine::ScanRows> rows = Engine::ScanRows{};
+    base::Result<ScanRows> rows = ScanRows{};
   };
   auto work = std::make_shared<Work>();
   work->state = pin.state_;

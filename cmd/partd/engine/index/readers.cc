@@ -4,6 +4,10 @@
 #include <cstring>
 #include <utility>
 
+#include "cmd/partd/engine/catalog.h"
+#include "cmd/partd/engine/index/memtable.h"
+#include "cmd/partd/engine/index/record_cache.h"
+#include "cmd/partd/engine/superblock.h"
 #include "lib/common/base/footprint.h"
 #include "lib/store/index/content.h"
 #include "lib/store/index/runs/run_list.h"
@@ -111,8 +115,7 @@ bool Readers::needs_disk(const model::PartitionId& partition, std::string_view k
   return bytes && *bytes && decode_stored(**bytes).value_or(StoredRow{}).in_pieces;
 }
 
-base::Result<ScanEnd> Readers::scan(const model::PartitionId& partition, const ScanRange& range,
-                                    const Engine::Each& each) {
+base::Result<ScanEnd> Readers::scan(const model::PartitionId& partition, const ScanRange& range, const Each& each) {
   TRY_ASSIGN(const Log* log, catalog_.readable(partition));
   TRY_ASSIGN(Reader * reader, turn_reader());
   reads_++;
@@ -193,7 +196,7 @@ void Readers::search_around(const Log& log, const std::string& key) {
 }
 
 base::Result<std::vector<uint32_t>> Readers::lacking(const model::PartitionId& partition,
-                                                     const std::vector<Engine::Offer>& offers) {
+                                                     const std::vector<Offer>& offers) {
   TRY_ASSIGN(const Log* log, catalog_.readable(partition));
   TRY_ASSIGN(Reader * reader, turn_reader());
   std::vector<uint32_t> out;
@@ -211,8 +214,8 @@ base::Result<std::vector<uint32_t>> Readers::lacking(const model::PartitionId& p
   return out;
 }
 
-Engine::Size Readers::size(const model::PartitionId& partition) {
-  Engine::Size size;
+Readers::Size Readers::size(const model::PartitionId& partition) {
+  Size size;
   const Log* log = catalog_.find_log(partition);
   if (log == nullptr) return size;
   for (const auto& part : log->row().parts) {
@@ -275,6 +278,14 @@ void Readers::end_turn() {
   loaded_.clear();
 }
 
+void Readers::open_reader() { turn_ = catalog_.index()->reader(); }
+
+void Readers::end_ingest() {
+  memtable_.range_counts().clear();
+  ingesting_--;
+  turn_stale_ = turn_open_;
+}
+
 void Readers::begin_ingest() {
   memtable_.distrust();
   cache_.clear();
@@ -288,16 +299,16 @@ void Readers::read_async(std::function<void()> begin) {
 
 struct Readers::Scan {
   model::PartitionId partition;
-  std::function<void(base::Result<Engine::ScanRows>)> done;
+  std::function<void(base::Result<ScanRows>)> done;
   ScanPlan plan{};
   std::shared_ptr<Reader> reader{};
   model::Lsn at{};
-  std::optional<base::Result<Engine::ScanRows>> rows{};
+  std::optional<base::Result<ScanRows>> rows{};
   size_t bytes = 0;
   std::vector<TombstoneRun> found{};
 
   void read() {
-    Engine::ScanRows page;
+    ScanRows page;
     const auto each = [&](std::string_view key, const Found& f) {
       page.rows.push_back({std::string(key), {f.deleted, f.version, std::string(f.value), f.flags, f.expires_ms}});
       bytes += sizeof page.rows.back() + key.size() + f.value.size();
@@ -312,8 +323,14 @@ struct Readers::Scan {
   }
 };
 
+void Readers::scan_async(const model::PartitionId& partition, const ScanRange& range,
+                         std::function<void(base::Result<ScanRows>)> done) {
+  read_async(
+      [this, partition, range, done = std::move(done)]() mutable { begin_scan(partition, range, std::move(done)); });
+}
+
 void Readers::begin_scan(const model::PartitionId& partition, const ScanRange& range,
-                         std::function<void(base::Result<Engine::ScanRows>)> done) {
+                         std::function<void(base::Result<ScanRows>)> done) {
   const auto scan = std::make_shared<Scan>(Scan{partition, std::move(done)});
   const auto prepare = [&]() -> base::Status {
     TRY_ASSIGN(const Log* log, catalog_.readable(partition));
@@ -346,6 +363,11 @@ void Readers::run_scan(const std::shared_ptr<Scan>& scan) {
       memtable_.deletes()[scan->partition] = {kRunTombstonesMin, scan->found.front().keys.begin};
     std::exchange(scan->done, nullptr)(std::move(*scan->rows));
   }));
+}
+
+void Readers::sample(const model::PartitionId& partition, uint32_t n,
+                     std::function<void(base::Result<std::vector<std::string>>)> done) {
+  read_async([this, partition, n, done = std::move(done)]() mutable { begin_sample(partition, n, std::move(done)); });
 }
 
 void Readers::begin_sample(const model::PartitionId& partition, uint32_t n,

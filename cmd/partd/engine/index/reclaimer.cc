@@ -2,6 +2,11 @@
 
 #include <algorithm>
 
+#include "cmd/partd/engine/catalog.h"
+#include "cmd/partd/engine/health.h"
+#include "cmd/partd/engine/log/log_trash.h"
+#include "cmd/partd/engine/log/retention.h"
+
 namespace cantle::store {
 namespace {
 

@@ -2,10 +2,11 @@
 // its free pages are needed on a nearly full disk, and whenever it has grown by a quarter of the free space.
 #pragma once
 
-#include "cmd/partd/engine/catalog.h"
-#include "cmd/partd/engine/health.h"
-#include "cmd/partd/engine/log/log_trash.h"
-#include "cmd/partd/engine/log/retention.h"
+#include <functional>
+#include <memory>
+#include <string>
+
+#include "cmd/partd/engine/environment.h"
 #include "lib/common/model/messages/storage_messages.h"
 
 namespace cantle::store {
@@ -16,8 +17,12 @@ class Reclaimer {
       : env_(env), catalog_(catalog), health_(health), log_trash_(log_trash), retention_(retention) {}
 
   void usage(std::function<void(const model::StorageUsage&)> done);
+  // Starts freeing the trash of one table, or all of it if `table` is none. Repeat while usage() still lists any.
   void purge_trash(const model::TableUuid& table, Done done);
+  // Returns the free pages of the index to the file system in the background, after any freeing in progress.
   void compact() { compaction_wanted_ = true; }
+
+  // For the other parts of the engine.
   void tick();
 
  private:

@@ -4,6 +4,8 @@
 #include <set>
 #include <string>
 
+#include "cmd/partd/engine/index/applier.h"
+#include "cmd/partd/engine/log/checkpoints.h"
 #include "lib/common/model/expiry.h"
 #include "lib/store/index/content.h"
 
@@ -15,13 +17,13 @@ struct Sweeper::Work {
   static constexpr size_t kRepackErasedMin = 32;
 
   model::PartitionId partition;
-  Engine::Sweep step;
-  Engine::Swept done;
+  Sweep step;
+  Swept done;
   Part part;                     // a page stays within one part
   std::shared_ptr<Index> index;  // outlives the reader
   std::shared_ptr<Reader> reader;
   base::Status status = base::ok();
-  Engine::SweepPage page;
+  SweepPage page;
   ExtentRow extent;
   uint64_t lost_before_ms = 0;
   size_t examined = 0;
@@ -94,7 +96,7 @@ struct Sweeper::Work {
   void finish() { status ? done(std::move(page)) : done(base::fail(status.error())); }
 };
 
-void Sweeper::sweep(const model::PartitionId& partition, Engine::Sweep step, Engine::Swept done) {
+void Sweeper::sweep(const model::PartitionId& partition, Sweep step, Swept done) {
   auto work = std::make_shared<Work>();
   work->partition = partition;
   work->step = std::move(step);
@@ -235,7 +237,7 @@ std::map<model::PartitionId, Expiring> Sweeper::expiring() const {
   return found;
 }
 
-void Sweeper::change_state(const model::PartitionId& partition, Engine::TombstoneChange change, Done done) {
+void Sweeper::change_state(const model::PartitionId& partition, TombstoneChange change, Done done) {
   const base::Error gone(Code::unavailable, "the replica is being created or removed; retry later");
   auto row = std::make_shared<TenureRow>();
   const auto store = [partition, row, gone, change = std::move(change)](WriteTxn& txn) -> base::Status {

@@ -2,7 +2,14 @@
 
 #include <algorithm>
 
+#include "cmd/partd/engine/catalog.h"
+#include "cmd/partd/engine/health.h"
+#include "cmd/partd/engine/index/applier.h"
+#include "cmd/partd/engine/index/memtable.h"
+#include "cmd/partd/engine/log/journal_queue.h"
+#include "cmd/partd/engine/log/quorum_tails.h"
 #include "lib/common/wire/block.h"
+#include "lib/store/journal/journal.h"
 
 namespace cantle::store {
 
@@ -32,6 +39,10 @@ base::Status Appender::can_append(const Log* log, std::string_view payload) cons
   return ok();
 }
 
+base::Status Appender::can_append(const model::PartitionId& partition) const {
+  return can_append(catalog_.find_log(partition), {});
+}
+
 bool Appender::has_room(uint64_t payload_bytes) const {
   const uint64_t queued = journal_.queued_bytes() + payload_bytes;
   return memtable_.overlay_bytes() + queued <= env_.config.overlay_bytes - env_.config.overlay_bytes / kRoomShare &&
@@ -39,8 +50,7 @@ bool Appender::has_room(uint64_t payload_bytes) const {
          queued <= env_.config.queue_bytes_max / 2 && admission_.check_backlog(payload_bytes);
 }
 
-base::Result<model::Lsn> Appender::append(const model::PartitionId& partition, std::string payload,
-                                          Engine::Appended done) {
+base::Result<model::Lsn> Appender::append(const model::PartitionId& partition, std::string payload, Appended done) {
   Log* log = catalog_.find_log(partition);
   TRY(can_append(log, payload));
   if (log->quorum()) return base::fail(Code::invalid, "cannot append push records to a quorum table's log");
@@ -67,7 +77,6 @@ base::Result<model::Lsn> Appender::append(const model::PartitionId& partition, s
       model::kElapsedMaxMs, static_cast<uint64_t>(std::max<int64_t>(0, base::to_ms(now - queue_.last_block()))));
   wire::seal_block(h, payload);
   log->append(h);
-  block.context = log->shared_from_this();
   const auto lsn = h.last();
   if (done)
     block.done = [done = std::move(done), lsn](base::Status s) {
@@ -78,7 +87,7 @@ base::Result<model::Lsn> Appender::append(const model::PartitionId& partition, s
     };
   block.payload = std::move(payload);
   queue_.count_payload(block.payload.size(), now);
-  queue_.add(std::move(block));
+  queue_.add(*log, std::move(block));
   return lsn;
 }
 

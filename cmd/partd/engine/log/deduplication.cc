@@ -3,6 +3,11 @@
 #include <algorithm>
 #include <utility>
 
+#include "cmd/partd/engine/catalog.h"
+#include "cmd/partd/engine/index/index_writer.h"
+#include "cmd/partd/engine/index/memtable.h"
+#include "cmd/partd/engine/index/readers.h"
+
 namespace cantle::store {
 
 namespace {
@@ -138,6 +143,11 @@ void Deduplication::sweep_series(std::function<void()> done) {
         series_owners_ = series_swept_to_.empty() ? nullptr : step->owners;
         series_sweep_wanted_ = series_sweep_wanted_ || !s;
       });
+}
+
+void Deduplication::start(base::Instant now) {
+  last_series_sweep_ = now;
+  series_sweep_wanted_ = catalog_.had_series();
 }
 
 }  // namespace cantle::store

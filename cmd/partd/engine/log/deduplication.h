@@ -4,12 +4,10 @@
 #include <deque>
 #include <functional>
 #include <memory>
+#include <string>
 
-#include "cmd/partd/engine/catalog.h"
 #include "cmd/partd/engine/environment.h"
-#include "cmd/partd/engine/index/index_writer.h"
-#include "cmd/partd/engine/index/memtable.h"
-#include "cmd/partd/engine/index/readers.h"
+#include "lib/common/model/series.h"
 
 namespace cantle::store {
 
@@ -19,13 +17,14 @@ class Deduplication {
                 Readers& readers)
       : env_(env), catalog_(catalog), memtable_(memtable), index_writer_(index_writer), readers_(readers) {}
 
+  // The client's sequence numbers in the visible log. In a replica that was bootstrapped from a snapshot, the result is
+  // not `whole` until the numbers that the snapshot lacked have expired.
   base::Result<model::ClientSeries> series(const model::PartitionId& partition, uint64_t client);
+
+  // For the other parts of the engine.
   bool series_sweep_due() const;
   void sweep_series(std::function<void()> done);
-  void start(base::Instant now) {
-    last_series_sweep_ = now;
-    series_sweep_wanted_ = catalog_.had_series();
-  }
+  void start(base::Instant now);
   void want_sweep() { series_sweep_wanted_ = true; }
 
  private:

@@ -17,7 +17,12 @@ base::Status JournalQueue::can_add_local(const Log& log) const {
   return ok();
 }
 
-void JournalQueue::add(JournalBlock block) {
+void JournalQueue::add(Log& log, JournalBlock&& block) {
+  block.context = log.shared_from_this();
+  enqueue(std::move(block));
+}
+
+void JournalQueue::enqueue(JournalBlock&& block) {
   added_n_++;
   appended_blocks_++;
   journal_.add(std::move(block));
@@ -35,23 +40,22 @@ void JournalQueue::add_local(BlockKind kind, const model::PartitionId& partition
   wire::seal_block(block.header, payload);
   block.payload = std::move(payload);
   block.done = std::move(done);
-  add(std::move(block));
+  enqueue(std::move(block));
 }
 
-void JournalQueue::add_quorum_local(const std::shared_ptr<Log>& log, const BlockHeader& header, Done done) {
+void JournalQueue::add_quorum_local(Log& log, const BlockHeader& header, Done done) {
   JournalBlock block;
   block.header = header;
-  block.header.partition = log->row().partition;
-  block.header.region = log->row().region;
+  block.header.partition = log.row().partition;
+  block.header.region = log.row().region;
   block.header.leader_ms = env_.clock.wall_ms();
   wire::seal_block(block.header, "");
-  block.context = log;
   block.done = std::move(done);
-  add(std::move(block));
+  add(log, std::move(block));
 }
 
-void JournalQueue::add_truncate(const std::shared_ptr<Log>& log, model::LogPoint keep, Done done) {
-  log->quorum()->truncate(keep);
+void JournalQueue::add_truncate(Log& log, model::LogPoint keep, Done done) {
+  log.quorum()->truncate(keep);
   BlockHeader h;
   h.kind = BlockKind::truncate;
   h.epoch = env_.epoch;

@@ -2,7 +2,6 @@
 #pragma once
 
 #include <functional>
-#include <memory>
 
 #include "cmd/partd/engine/environment.h"
 #include "cmd/partd/engine/health.h"
@@ -16,12 +15,13 @@ class JournalQueue {
       : env_(env), journal_(journal), health_(health) {}
 
   base::Status can_add_local(const Log& log) const;
-  void add(JournalBlock block);
+  // The block keeps `log` alive until it is durable.
+  void add(Log& log, JournalBlock&& block);
   void add_local(model::BlockKind kind, const model::PartitionId& partition, model::Region region, std::string payload,
                  std::function<void(base::Status)> done);
-  void add_quorum_local(const std::shared_ptr<Log>& log, const model::BlockHeader& header, Done done);
+  void add_quorum_local(Log& log, const model::BlockHeader& header, Done done);
   // Truncates a quorum log and queues the frame that records it.
-  void add_truncate(const std::shared_ptr<Log>& log, model::LogPoint keep, Done done);
+  void add_truncate(Log& log, model::LogPoint keep, Done done);
   void start(base::Instant now) { last_block_ = now; }
   void count_payload(uint64_t bytes, base::Instant now) {
     appended_bytes_ += bytes;
@@ -37,6 +37,7 @@ class JournalQueue {
   base::Instant last_block() const { return last_block_; }
 
  private:
+  void enqueue(JournalBlock&& block);
   void pump_soon();
 
   const Environment& env_;

@@ -4,7 +4,10 @@
 #include <functional>
 #include <utility>
 
+#include "cmd/partd/engine/catalog.h"
+#include "cmd/partd/engine/log/segments.h"
 #include "lib/common/wire/block.h"
+#include "lib/store/journal/journal.h"
 
 namespace cantle::store {
 
@@ -102,14 +105,14 @@ base::Status LogReader::walk(const Log& log, Lsn from, JournalPosition at, bool 
   return cursor.run(std::bind_front(&SegmentFiles::open, &files_), payload, each);
 }
 
-void LogReader::stream_log(const model::PartitionId& partition, Lsn from, size_t bytes_max, Engine::SeeBlock see,
-                           Engine::LocateBlock locate, Done done) {
+void LogReader::stream_log(const model::PartitionId& partition, Lsn from, size_t bytes_max, SeeBlock see,
+                           LocateBlock locate, Done done) {
   struct Work {
     LogCursor cursor;
     Lsn from, next, end;
     size_t bytes_max = 0;
-    Engine::SeeBlock see;
-    Engine::LocateBlock locate;
+    SeeBlock see;
+    LocateBlock locate;
   };
   auto work = std::make_shared<Work>();
   const auto prepare = [&]() -> base::Status {
@@ -189,9 +192,10 @@ base::Result<std::vector<model::Block>> LogReader::read_gap(const model::Partiti
   return blocks;
 }
 
-base::Result<Engine::Behind> LogReader::read_behind(const model::PartitionId& partition, Lsn after, size_t bytes_max) {
+base::Result<LogReader::Behind> LogReader::read_behind(const model::PartitionId& partition, Lsn after,
+                                                       size_t bytes_max) {
   TRY_ASSIGN(const Log* log, catalog_.quorum_log_of(partition));
-  Engine::Behind behind;
+  Behind behind;
   behind.end = behind.after = log->durable();
   TRY_ASSIGN(behind.blocks, read_log(partition, after.next(), bytes_max));
   if (!behind.blocks.empty()) behind.after = before_of(behind.blocks.front().header);
@@ -221,6 +225,13 @@ void LogReader::trim_marks() {
     for (const auto& at : needs_of(log->row())) first = std::min(first, at.segment);
     log->quorum()->locator().forget_below(first);
   }
+}
+
+std::optional<model::LogPoint> LogReader::point_at(const model::PartitionId& partition, model::Lsn lsn) {
+  auto log = catalog_.quorum_log_of(partition);
+  if (!log) return std::nullopt;
+  auto point = find_point(**log, lsn);
+  return point ? *point : std::nullopt;
 }
 
 }  // namespace cantle::store

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
+#include "cmd/partd/engine/log/quorum_logs.h"
 #include "lib/common/model/recovery.h"
-#include "cmd/partd/engine/engine.h"
 
 namespace cantle::store {
 

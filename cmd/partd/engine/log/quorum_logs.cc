@@ -2,8 +2,17 @@
 
 #include <algorithm>
 
+#include "cmd/partd/engine/catalog.h"
+#include "cmd/partd/engine/health.h"
+#include "cmd/partd/engine/index/applier.h"
+#include "cmd/partd/engine/index/memtable.h"
+#include "cmd/partd/engine/log/journal_queue.h"
+#include "cmd/partd/engine/log/log_reader.h"
+#include "cmd/partd/engine/log/quorum_tails.h"
+#include "cmd/partd/engine/superblock.h"
 #include "lib/common/base/log.h"
 #include "lib/common/wire/block.h"
+#include "lib/store/journal/journal.h"
 
 namespace cantle::store {
 
@@ -76,7 +85,7 @@ bool QuorumLogs::overloaded(const model::PartitionId& partition, uint64_t unbuil
 }
 
 base::Result<BlockHeader> QuorumLogs::build(const model::PartitionId& partition, const BuildSpec& spec,
-                                            std::string payload, Engine::Taken done) {
+                                            std::string payload, Taken done) {
   TRY_ASSIGN(Log * log, catalog_.quorum_log_of(partition));
   auto& q = *log->quorum();
   TRY(can_add(*log, spec.kind, payload.size()));
@@ -130,7 +139,7 @@ base::Status QuorumLogs::check_block(const Log& log, const BlockHeader& h, std::
 }
 
 base::Result<LogPoint> QuorumLogs::take(const model::PartitionId& partition, const BlockHeader& h, std::string payload,
-                                        Engine::Taken done, Sync sync) {
+                                        Taken done, Sync sync) {
   TRY_ASSIGN(Log * log, catalog_.quorum_log_of(partition));
   TRY(check_block(*log, h, payload));
   TRY(can_add(*log, h.kind, payload.size()));
@@ -151,7 +160,7 @@ base::Result<LogPoint> QuorumLogs::take(const model::PartitionId& partition, con
 }
 
 // One that has the LSN already compares checksums before it confirms.
-base::Result<LogPoint> QuorumLogs::take_again(Log& log, const BlockHeader& h, Engine::Taken done) {
+base::Result<LogPoint> QuorumLogs::take_again(Log& log, const BlockHeader& h, Taken done) {
   auto& q = *log.quorum();
   auto known = log_reader_.find_point(log, h.last());
   if (!known) return base::fail(Code::unavailable, "the block is too old to compare: " + known.error().text);
@@ -165,20 +174,20 @@ base::Result<LogPoint> QuorumLogs::take_again(Log& log, const BlockHeader& h, En
   return point;
 }
 
-void QuorumLogs::add_log_block(Log& log, const BlockHeader& h, std::string&& payload, Engine::Taken&& done, Sync sync,
+void QuorumLogs::add_log_block(Log& log, const BlockHeader& h, std::string&& payload, Taken&& done, Sync sync,
                                base::Instant now) {
   log.quorum()->append(h, payload, now);
   queue_.count_payload(payload.size(), now);
-  queue_.add({.header = h,
-              .payload = std::move(payload),
-              .context = log.shared_from_this(),
-              .done = nullptr,
-              .frame = {},
-              .sync = sync,
-              .taken = std::move(done)});
+  queue_.add(log, {.header = h,
+                   .payload = std::move(payload),
+                   .context = nullptr,
+                   .done = nullptr,
+                   .frame = {},
+                   .sync = sync,
+                   .taken = std::move(done)});
 }
 
-base::Status QuorumLogs::commit_log(const model::PartitionId& partition, Lsn lsn) {
+base::Status QuorumLogs::commit(const model::PartitionId& partition, Lsn lsn) {
   TRY_ASSIGN(Log * log, catalog_.quorum_log_of(partition));
   if (health_.failed()) return base::fail(Code::faulted, "the store failed: " + health_.failed()->text);
   if (log->installing() || !log->quorum()->commit_to(lsn)) return ok();
@@ -190,7 +199,11 @@ base::Status QuorumLogs::commit_log(const model::PartitionId& partition, Lsn lsn
   return ok();
 }
 
-base::Status QuorumLogs::seal_log(const model::PartitionId& partition, model::Epoch promised, Done done) {
+void QuorumLogs::footprint(const model::PartitionId& partition, base::Footprint& f) const {
+  if (const Log* log = catalog_.footprint(partition, f)) memtable_.footprint(*log, f);
+}
+
+base::Status QuorumLogs::seal(const model::PartitionId& partition, model::Epoch promised, Done done) {
   TRY_ASSIGN(Log * log, catalog_.quorum_log_of(partition));
   TRY(queue_.can_add_local(*log));
   auto& q = *log->quorum();
@@ -204,11 +217,11 @@ base::Status QuorumLogs::seal_log(const model::PartitionId& partition, model::Ep
   BlockHeader h;
   h.kind = BlockKind::seal;
   h.epoch = q.promise().promised();
-  queue_.add_quorum_local(log->shared_from_this(), h, std::move(done));
+  queue_.add_quorum_local(*log, h, std::move(done));
   return ok();
 }
 
-base::Status QuorumLogs::truncate_log(const model::PartitionId& partition, const LogPoint& keep, Done done) {
+base::Status QuorumLogs::truncate(const model::PartitionId& partition, const LogPoint& keep, Done done) {
   TRY_ASSIGN(Log * log, catalog_.quorum_log_of(partition));
   TRY(queue_.can_add_local(*log));
   auto& q = *log->quorum();
@@ -224,11 +237,11 @@ base::Status QuorumLogs::truncate_log(const model::PartitionId& partition, const
   }
   TRY_ASSIGN(const auto known, log_reader_.find_point(*log, keep.lsn));
   if (known != keep) return base::fail(Code::not_found, "no log block ends at the requested position");
-  queue_.add_truncate(log->shared_from_this(), keep, std::move(done));
+  queue_.add_truncate(*log, keep, std::move(done));
   return ok();
 }
 
-std::optional<QuorumLog> QuorumLogs::quorum_state(const model::PartitionId& partition) const {
+std::optional<QuorumLog> QuorumLogs::state(const model::PartitionId& partition) const {
   const Log* log = catalog_.find_log(partition);
   if (log == nullptr || !log->quorum()) return std::nullopt;
   const auto& q = *log->quorum();
@@ -274,7 +287,6 @@ base::Status QuorumLogs::mend(const model::PartitionId& partition, const LogGap&
   }
   if (at != missing.upto) return base::fail(Code::diverged, "the repair blocks do not end at the end of the gap");
   if (!journal_.has_room(bytes)) return base::fail(Code::unavailable, "no room for another journal segment");
-  const auto owner = log->shared_from_this();
   const Done told = [this, missing, partition, n = blocks.size(), done = std::move(done)](const base::Status& status) {
     if (status) {
       mended_blocks_ += n;
@@ -290,9 +302,8 @@ base::Status QuorumLogs::mend(const model::PartitionId& partition, const LogGap&
     JournalBlock block;
     block.header = wire::as_mended(mended.header);
     block.payload = std::move(mended.payload);
-    block.context = owner;
     if (&mended == &blocks.back()) block.done = told;
-    queue_.add(std::move(block));
+    queue_.add(*log, std::move(block));
   }
   return ok();
 }

@@ -1,8 +1,14 @@
 // Costs that must not grow with a server's history.
 #include <gtest/gtest.h>
 
+#include "cmd/partd/engine/index/reclaimer.h"
 #include "cmd/partd/engine/log/block_index.h"
 #include "cmd/partd/engine/log/change_log.h"
+#include "cmd/partd/engine/log/log_reader.h"
+#include "cmd/partd/engine/log/quorum_logs.h"
+#include "cmd/partd/engine/replicas.h"
+#include "cmd/partd/engine/reshaper.h"
+#include "cmd/partd/engine/tenures.h"
 #include "cmd/replpush/journal_reader.h"
 #include "lib/store/index/rows.h"
 #include "test/support/copied_log.h"
@@ -21,7 +27,7 @@ class AgedStore : public QuorumStore {
     for (uint8_t p = 1; p <= logs; p++) EXPECT_TRUE(mode == LogMode::push ? create(p, p) : create_quorum(p, p));
   }
   void add(uint8_t p, const std::string& value = "v", uint64_t epoch = 1) {
-    if (!engine->quorum_log(partition(p))) {
+    if (!engine->quorum_logs().state(partition(p))) {
       ASSERT_TRUE(write(p, "k", value));
       return;
     }
@@ -71,9 +77,9 @@ class AgedStore : public QuorumStore {
       return ChildSpec{partition(id), {id}, assignment(id)};
     };
     const auto attempt = id_of<model::AttemptId>(p);
-    ASSERT_TRUE(engine->divide(partition(p), attempt, "m", child(1), child(2), nullptr));
+    ASSERT_TRUE(engine->reshaper().divide(partition(p), attempt, "m", child(1), child(2), nullptr));
     run();
-    ASSERT_TRUE(engine->merge_ends(child(1).partition, child(2).partition, attempt, child(3), nullptr));
+    ASSERT_TRUE(engine->reshaper().merge_ends(child(1).partition, child(2).partition, attempt, child(3), nullptr));
     run();
   }
   size_t stored_rows() {
@@ -114,10 +120,10 @@ TEST(Resume, a_follower_reads_only_the_journal_since_its_position) {
   s.lose_power();
   s.disk.read_bytes = 0;
   for (uint8_t p = 1; p <= 64; p++) {
-    if (!s.engine->point_at(partition(p), {1})) s.run();
-    EXPECT_TRUE(s.engine->point_at(partition(p), {1}));
+    if (!s.engine->log_reader().point_at(partition(p), {1})) s.run();
+    EXPECT_TRUE(s.engine->log_reader().point_at(partition(p), {1}));
     uint64_t at = 1;
-    s.engine->stream_log(
+    s.engine->log_reader().stream_log(
         partition(p), {2}, 1 << 20, [&](const auto& h, std::string_view) { EXPECT_EQ(h.first.value, ++at); }, nullptr,
         [](const base::Status& status) { EXPECT_TRUE(status); });
     s.run();
@@ -129,7 +135,7 @@ TEST(Resume, a_follower_reads_only_the_journal_since_its_position) {
 TEST(Resume, push_replication_reads_only_the_journal_since_its_position) {
   AgedStore s(LogMode::push, 16);
   s.interleave(300);
-  const auto position = s.engine->durable(partition(1)).value();
+  const auto position = s.engine->replicas().durable(partition(1)).value();
   ASSERT_TRUE(s.create(99, 99));
   s.fill(99, 2);
   const auto allowed = s.interleave(50);
@@ -211,7 +217,7 @@ TEST(Resume, a_truncation_in_a_later_segment_hides_its_blocks) {
 TEST(Resume, a_later_replica_does_not_hide_the_history_of_a_dropped_one) {
   AgedStore s(LogMode::quorum, 2);
   s.interleave(5);
-  ASSERT_TRUE(s.wait([&](auto done) { return s.engine->drop(tenure(1, 1), done); }));
+  ASSERT_TRUE(s.wait([&](auto done) { return s.engine->tenures().drop(tenure(1, 1), done); }));
   s.fill(2, 2);
   ASSERT_TRUE(s.create_quorum(1, 7));
   s.add(1);
@@ -227,7 +233,7 @@ TEST(Resume, uncommitted_blocks_are_found_without_a_scan) {
   AgedStore s(LogMode::quorum, 2, [](EngineConfig& c) { c.block_index_bytes = 0; });
   ASSERT_TRUE(s.build(1, "k", "v"));
   s.fill(2, 5);
-  EXPECT_TRUE(s.engine->read_log(partition(1), {1}, 1));
+  EXPECT_TRUE(s.engine->log_reader().read_log(partition(1), {1}, 1));
 }
 
 TEST(BlockIndex, stays_within_its_budget) {
@@ -301,10 +307,10 @@ TEST(EndedReplicas, stay_while_the_journal_has_their_blocks) {
 TEST(EndedReplicas, are_deleted_with_their_last_successor) {
   AgedStore s(LogMode::push, 1);
   s.split_and_merge(1);
-  ASSERT_TRUE(s.wait([&](auto done) { return s.engine->drop(tenure(4, 4), done); }));
+  ASSERT_TRUE(s.wait([&](auto done) { return s.engine->tenures().drop(tenure(4, 4), done); }));
   s.settle();
   EXPECT_EQ(s.stored_rows(), 4U);
-  s.engine->purge_trash({}, [](const base::Status& purged) { EXPECT_TRUE(purged); });
+  s.engine->reclaimer().purge_trash({}, [](const base::Status& purged) { EXPECT_TRUE(purged); });
   s.settle();
   EXPECT_EQ(s.stored_rows(), 0U);
   EXPECT_FALSE(s.engine->changes().bypassed_since(0, id_of<model::TableUuid>(7), {}));
@@ -323,9 +329,9 @@ TEST(EndedReplicas, pass_their_bypasses_on) {
 TEST(Purge, frees_many_small_replicas_in_one_tick) {
   AgedStore s(LogMode::push, 100, [](EngineConfig& c) { c.free_records = 100; });
   s.interleave(1);
-  for (uint8_t p = 1; p <= 100; p++) ASSERT_TRUE(s.engine->drop(tenure(p, p), nullptr));
+  for (uint8_t p = 1; p <= 100; p++) ASSERT_TRUE(s.engine->tenures().drop(tenure(p, p), nullptr));
   s.settle();
-  s.engine->purge_trash({}, [](const base::Status& purged) { EXPECT_TRUE(purged); });
+  s.engine->reclaimer().purge_trash({}, [](const base::Status& purged) { EXPECT_TRUE(purged); });
   s.run();
   ASSERT_EQ(s.engine->status().freeing_extents, 100U);
   s.pass(std::chrono::milliseconds(1));

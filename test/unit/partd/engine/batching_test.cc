@@ -3,6 +3,8 @@
 
 #include "cmd/partd/engine/digest_ranges.h"
 #include "cmd/partd/engine/index/txn_group.h"
+#include "cmd/partd/engine/replicas.h"
+#include "cmd/partd/engine/tenures.h"
 #include "test/unit/partd/engine/engine_fixture.h"
 
 namespace cantle::store {
@@ -35,12 +37,12 @@ TEST(TxnGroup, dropping_many_replicas_writes_one_list_to_the_journal) {
   const auto before = s.engine->status().appended_blocks;
   int dropped = 0;
   for (uint8_t p = 1; p <= 20; p++)
-    ASSERT_TRUE(s.engine->drop(tenure(p, p), [&](const base::Status& ok) { dropped += ok ? 1 : 0; }));
+    ASSERT_TRUE(s.engine->tenures().drop(tenure(p, p), [&](const base::Status& ok) { dropped += ok ? 1 : 0; }));
   s.run();
   EXPECT_EQ(dropped, 20);
   EXPECT_EQ(s.engine->status().appended_blocks, before + 1);
   ASSERT_TRUE(s.open());
-  EXPECT_TRUE(s.engine->tenures().empty());
+  EXPECT_TRUE(s.engine->replicas().all().empty());
 }
 
 TEST(DigestRanges, only_the_range_that_differs_is_unmatched) {
@@ -58,7 +60,7 @@ TEST(DigestRanges, only_the_range_that_differs_is_unmatched) {
     }
     ASSERT_TRUE(s.append(1, records));
     s.run();
-    const auto rest = unmatched(entries.size(), equal_ranges(*s.engine, partition(1), summarize(entries)));
+    const auto rest = unmatched(entries.size(), equal_ranges(s.engine->readers(), partition(1), summarize(entries)));
     ASSERT_EQ(rest.size(), kRangeEntries);
     EXPECT_EQ(rest.front(), odd - odd % kRangeEntries);
     EXPECT_EQ(unmatched(entries.size(), {}).size(), entries.size());  // a receiver that ignores ranges

@@ -3,6 +3,8 @@
 
 #include <gtest/gtest.h>
 
+#include "cmd/partd/engine/index/reclaimer.h"
+#include "cmd/partd/engine/tenures.h"
 #include "test/unit/partd/engine/quorum_fixture.h"
 
 namespace cantle::store {
@@ -28,7 +30,7 @@ TEST(ChangeLog, a_dropped_quorum_replica_keeps_its_history_until_the_trash_is_pu
   s.run();
   ASSERT_TRUE(s.commit(2));
   s.settle();
-  ASSERT_TRUE(s.wait([&](auto done) { return s.engine->drop(tenure(1, 1), done); }));
+  ASSERT_TRUE(s.wait([&](auto done) { return s.engine->tenures().drop(tenure(1, 1), done); }));
   fill_segments(s);
 
   const auto table = id_of<model::TableUuid>(7);
@@ -41,7 +43,7 @@ TEST(ChangeLog, a_dropped_quorum_replica_keeps_its_history_until_the_trash_is_pu
   ASSERT_EQ(blocks->size(), 1U);
   EXPECT_EQ(blocks->front().payload, quorum_payload({1}, {2}, {{"k", "v"}}));
 
-  s.engine->purge_trash(table, [](const base::Status& purged) { EXPECT_TRUE(purged); });
+  s.engine->reclaimer().purge_trash(table, [](const base::Status& purged) { EXPECT_TRUE(purged); });
   s.settle();
   EXPECT_LT(s.engine->status().segments, 5U);
 }

@@ -6,6 +6,10 @@
 #include <map>
 #include <string>
 
+#include "cmd/partd/engine/index/index_integrity.h"
+#include "cmd/partd/engine/index/page_loader.h"
+#include "cmd/partd/engine/index/readers.h"
+#include "cmd/partd/engine/tenures.h"
 #include "lib/common/base/random.h"
 #include "lib/store/index/content.h"
 #include "lib/store/index/direct_reader.h"
@@ -75,14 +79,14 @@ TEST(Compression, reads_hashes_and_snapshots_use_the_original_bytes) {
       plain.store(key, value);
       s.files.cold = i % 3 == 0;
       std::string got;
-      s.engine->get_async(partition(1), key, [&](const auto& found) { got = found.value().value().value; });
+      s.engine->loader().get_async(partition(1), key, [&](const auto& found) { got = found.value().value().value; });
       s.run();
       ASSERT_TRUE(got == value && s.get(1, key) == value) << i;
     }
     ASSERT_TRUE(s.open());
     EXPECT_TRUE(s.all(1) == plain.all(1));
     EXPECT_EQ(s.hash(1).hash, plain.hash(1).hash);
-    EXPECT_EQ(s.engine->size(partition(1)).bytes, plain.engine->size(partition(1)).bytes);
+    EXPECT_EQ(s.engine->readers().size(partition(1)).bytes, plain.engine->readers().size(partition(1)).bytes);
     const auto snapshot = [](const Store& of) {
       DirectReader reader(of.engine->index());
       return SnapshotReader(reader, tenure(1, 1), {}, "").next(1 << 20).value().records;
@@ -132,10 +136,11 @@ TEST(Compression, flushes_snapshots_repairs_and_rebuilds_follow_the_table_option
     EXPECT_EQ(s.compressed("k"), on);
     const auto record = [](const char* key) { return payload_of({put(key, padded_noise(2000, 0), 1)}); };
     ASSERT_TRUE(s.wait([&](const auto& done) {
-      return s.engine->ingest(tenure(1, 1), {1, record("a"), "a", true}, done);
+      return s.engine->tenures().ingest(tenure(1, 1), {1, record("a"), "a", true}, done);
     }));
     EXPECT_EQ(s.compressed("a"), on);
-    ASSERT_TRUE(s.wait([&](const auto& done) { return s.engine->replace(partition(1), {}, record("b"), done); }));
+    ASSERT_TRUE(
+        s.wait([&](const auto& done) { return s.engine->integrity().replace(partition(1), {}, record("b"), done); }));
     EXPECT_EQ(s.compressed("b"), on);
   }
 }
@@ -149,11 +154,12 @@ TEST(Compression, a_damaged_frame_is_reported_and_repaired) {
     ASSERT_TRUE(s.compresses(value));
     s.files.dbs[static_cast<size_t>(Db::pieces)].begin()->second.back().value.value()[offset] ^= 1;
     ASSERT_TRUE(s.get(1, "k") == "error " + record_damage().text);
-    EXPECT_EQ(s.engine->damaged().size(), 1U);
+    EXPECT_EQ(s.engine->integrity().damaged().size(), 1U);
     const auto record = payload_of({put("k", value, s.ms - 1)});
-    ASSERT_TRUE(s.wait([&](const auto& done) { return s.engine->replace(partition(1), {}, record, done); }));
+    ASSERT_TRUE(
+        s.wait([&](const auto& done) { return s.engine->integrity().replace(partition(1), {}, record, done); }));
     EXPECT_TRUE(s.get(1, "k") == value);
-    EXPECT_TRUE(s.engine->damaged().empty() && s.fatal.empty());
+    EXPECT_TRUE(s.engine->integrity().damaged().empty() && s.fatal.empty());
   }
 }
 

@@ -10,6 +10,9 @@
 
 #include "cmd/partd/engine/catalog.h"
 #include "cmd/partd/engine/engine.h"
+#include "cmd/partd/engine/index/readers.h"
+#include "cmd/partd/engine/log/appender.h"
+#include "cmd/partd/engine/tenures.h"
 #include "lib/store/disk/live_page.h"
 #include "lib/common/wire/block.h"
 #include "test/support/inline_executor.h"
@@ -149,15 +152,14 @@ class Store {
   }
   base::Status create(uint8_t p, uint8_t a, model::Interval interval = {}) {
     base::Status got = base::fail(base::Code::cancelled, "no answer");
-    TRY(engine->create({tenure(p, a), kTable, {p}, interval},
-                       [&](const base::Status& s) { got = s; }));
+    TRY(engine->tenures().create({tenure(p, a), kTable, {p}, interval}, [&](const base::Status& s) { got = s; }));
     run();
     return got;
   }
   // Appends without running the lanes.
   base::Result<model::Lsn> append(uint8_t p, const std::vector<model::Record>& records,
-                                  Engine::Appended done = nullptr) {
-    return engine->append(partition(p), payload_of(records), std::move(done));
+                                  Appender::Appended done = nullptr) {
+    return engine->appender().append(partition(p), payload_of(records), std::move(done));
   }
   // One record, durable.
   base::Result<model::Lsn> write(uint8_t p, std::string key, std::string value) {
@@ -168,7 +170,7 @@ class Store {
     return got;
   }
   std::string get(uint8_t p, std::string_view key) {
-    auto found = engine->get(partition(p), key);
+    auto found = engine->readers().get(partition(p), key);
     if (!found) return "error " + found.error().text;
     if (!*found) return "none";
     const auto text = (*found)->deleted ? "deleted" : std::string((*found)->value);
@@ -180,7 +182,7 @@ class Store {
     ScanRange range;
     range.records_max = 1000000;
     range.bytes_max = size_t{1} << 30;
-    auto end = engine->scan(partition(p), range, [&](std::string_view key, const Found& f) {
+    auto end = engine->readers().scan(partition(p), range, [&](std::string_view key, const Found& f) {
       out[std::string(key)] = std::string(f.value);
       return true;
     });
@@ -188,7 +190,7 @@ class Store {
     run();
     return out;
   }
-  base::Status wait(const std::function<base::Status(Engine::Done)>& what) {
+  base::Status wait(const std::function<base::Status(Done)>& what) {
     base::Status got = base::fail(base::Code::cancelled, "no answer");
     TRY(what([&](const base::Status& s) { got = s; }));
     run();

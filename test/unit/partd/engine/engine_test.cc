@@ -2,6 +2,11 @@
 
 #include <gtest/gtest.h>
 
+#include "cmd/partd/engine/index/page_loader.h"
+#include "cmd/partd/engine/index/readers.h"
+#include "cmd/partd/engine/log/appender.h"
+#include "cmd/partd/engine/replicas.h"
+#include "cmd/partd/engine/tenures.h"
 #include "test/unit/partd/engine/engine_fixture.h"
 
 namespace cantle::store {
@@ -76,7 +81,7 @@ TEST(Engine, what_was_acknowledged_survives_a_crash_at_any_step) {
         ASSERT_EQ(now.contains(key) ? now.at(key) : "gone", value) << "seed " << seed << " key " << key;
       for (const auto& [key, value] : now) ASSERT_TRUE(asked.contains(key));
       ASSERT_TRUE(s.engine->report().damaged.empty()) << "seed " << seed;
-      for (const auto& t : s.engine->tenures()) ASSERT_TRUE(t.whole);
+      for (const auto& t : s.engine->replicas().all()) ASSERT_TRUE(t.whole);
     }
   }
 }
@@ -105,8 +110,8 @@ TEST(Engine, newest_version_wins_in_overlay_index_and_ingest) {
   EXPECT_EQ(s.get(1, "a"), "deleted");
   write(put("b", "mine", 40));
   ASSERT_TRUE(s.wait([&](auto done) {
-    return s.engine->ingest(tenure(1, 1), {1, payload_of({put("b", "theirs", 50), put("c", "older", 1)}), "c", true},
-                            done);
+    return s.engine->tenures().ingest(tenure(1, 1),
+                                      {1, payload_of({put("b", "theirs", 50), put("c", "older", 1)}), "c", true}, done);
   }));
   EXPECT_EQ(s.get(1, "b"), "theirs");
   s.settle();
@@ -131,7 +136,7 @@ TEST(Engine, a_full_overlay_says_overloaded_and_drains) {
   EXPECT_GT(refused.error().retry_after_ms, 0U);
   s.settle();
   EXPECT_EQ(s.all(1).size(), static_cast<size_t>(taken));
-  EXPECT_TRUE(s.engine->can_append(partition(1)));
+  EXPECT_TRUE(s.engine->appender().can_append(partition(1)));
 }
 
 TEST(Engine, those_who_can_wait_leave_room_for_those_who_cannot) {
@@ -141,14 +146,14 @@ TEST(Engine, those_who_can_wait_leave_room_for_those_who_cannot) {
   const uint64_t block = 4200;
   int waiting = 0, others = 0;
   for (int i = 0; i < 200; i++) {
-    const bool room = s.engine->has_room(block);
+    const bool room = s.engine->appender().has_room(block);
     if (!s.append(1, {put("key" + std::to_string(i), std::string(4000, 'x'), s.ms++)})) break;
     (room ? waiting : others)++;
   }
   EXPECT_GT(waiting, 40);
   EXPECT_GT(others, 1);
   s.settle();
-  EXPECT_TRUE(s.engine->has_room(block));
+  EXPECT_TRUE(s.engine->appender().has_room(block));
 }
 
 TEST(Engine, a_failed_sync_is_final) {
@@ -269,7 +274,7 @@ TEST(Spill, a_value_that_stays_in_the_journal_is_read_from_there) {
   EXPECT_EQ(s.all(1), expected);
   for (const auto& [key, value] : expected) EXPECT_EQ(s.get(1, key), value);
   std::string fetched;
-  s.engine->get_async(partition(1), "k1", [&](auto found) { fetched = (*found)->value; });
+  s.engine->loader().get_async(partition(1), "k1", [&](auto found) { fetched = (*found)->value; });
   s.run();
   EXPECT_EQ(fetched, expected["k1"]);
   s.kill();  // replayed, they stay there too
@@ -317,7 +322,7 @@ TEST(Spill, an_index_that_is_far_behind_says_overloaded) {
   EXPECT_EQ(refused.error().code, Code::overloaded);
   EXPECT_GT(acked.size(), 230U);
   EXPECT_LT(acked.size(), 262U);
-  EXPECT_FALSE(s.engine->has_room(4000));
+  EXPECT_FALSE(s.engine->appender().has_room(4000));
   EXPECT_EQ(s.all(1), acked);
   s.gate.open();
   s.settle();
@@ -350,7 +355,7 @@ TEST(Spill, a_value_that_is_not_what_was_written_is_neither_served_nor_applied) 
     EXPECT_EQ(s.engine->report().damaged.size(), 1U);
     EXPECT_EQ(s.get(1, "a"), std::string(2000, 'a'));
     EXPECT_EQ(s.get(1, "b"), "none");
-    EXPECT_FALSE(s.engine->find(partition(1))->whole);
+    EXPECT_FALSE(s.engine->replicas().find(partition(1))->whole);
   }
 }
 
@@ -365,8 +370,8 @@ TEST(Spill, a_segment_is_not_recycled_while_a_scan_has_values_in_it) {
   const std::string value(3000, 'x');
   for (int i = 0; i < 5; i++) ASSERT_TRUE(s.write(1, "k" + std::to_string(i), value));
   s.gate.shut = {Lane::read};
-  std::optional<Engine::ScanRows> rows;
-  s.engine->scan_async(partition(1), {}, [&](base::Result<Engine::ScanRows> r) { rows = std::move(*r); });
+  std::optional<ScanRows> rows;
+  s.engine->readers().scan_async(partition(1), {}, [&](base::Result<ScanRows> r) { rows = std::move(*r); });
   const auto rewrite = [&](char with) {
     for (int i = 0; i < 200; i++) {
       ASSERT_TRUE(s.write(1, "k" + std::to_string(i % 5), std::string(3000, with)));
@@ -410,7 +415,7 @@ TEST(Engine, scans_go_both_ways_through_limits) {
       range.reverse = reverse;
       range.records_max = limit;
       for (int pages = 0; pages < 1000; pages++) {
-        auto end = s.engine->scan(partition(1), range, [&](std::string_view key, const Found&) {
+        auto end = s.engine->readers().scan(partition(1), range, [&](std::string_view key, const Found&) {
           got.emplace_back(key);
           return true;
         });
@@ -425,7 +430,7 @@ TEST(Engine, scans_go_both_ways_through_limits) {
       std::vector<std::string> async;
       ScanRange all;
       all.reverse = reverse;
-      s.engine->scan_async(partition(1), all, [&](base::Result<Engine::ScanRows> rows) {
+      s.engine->readers().scan_async(partition(1), all, [&](base::Result<ScanRows> rows) {
         ASSERT_TRUE(rows);
         for (const auto& row : rows->rows) async.push_back(row.key);
       });
@@ -453,7 +458,7 @@ TEST(Engine, hash_is_the_same_whatever_the_order_and_the_way) {
   for (size_t i = 0; i < records.size(); i++) {
     if (i % 3 == 0)
       ASSERT_TRUE(b.wait([&](auto done) {
-        return b.engine->ingest(tenure(1, 1), {i + 1, payload_of({records[i]}), records[i].key, false}, done);
+        return b.engine->tenures().ingest(tenure(1, 1), {i + 1, payload_of({records[i]}), records[i].key, false}, done);
       }));
     else
       ASSERT_TRUE(b.append(1, {records[i]}));
@@ -475,9 +480,9 @@ TEST(Engine, lacking_names_what_is_older_or_missing) {
   ASSERT_TRUE(s.append(1, {put("c", "1", 10)}));
   s.run();
   EXPECT_EQ(
-      s.engine
-          ->lacking(partition(1),
-                    {{"a", version(10)}, {"a", version(11)}, {"b", version(9)}, {"c", version(10)}, {"d", version(1)}})
+      s.engine->readers()
+          .lacking(partition(1),
+                   {{"a", version(10)}, {"a", version(11)}, {"b", version(9)}, {"c", version(10)}, {"d", version(1)}})
           .value(),
       (std::vector<uint32_t>{1, 4}));
 }
@@ -496,7 +501,7 @@ TEST(Engine, shutdown_leaves_a_clean_root_and_nothing_to_replay) {
   EXPECT_TRUE(s.engine->report().clean);
   EXPECT_EQ(s.engine->report().records, 0U);
   EXPECT_EQ(s.get(1, "a"), "1");
-  EXPECT_GE(s.engine->highest_version(), version(1000));
+  EXPECT_GE(s.engine->replicas().highest_version(), version(1000));
 }
 
 }  // namespace

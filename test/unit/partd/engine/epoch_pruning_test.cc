@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "cmd/partd/engine/log/change_log.h"
+#include "cmd/partd/engine/replicas.h"
 #include "cmd/partd/engine/state/log_history.h"
 #include "test/unit/partd/engine/quorum_fixture.h"
 
@@ -53,7 +54,7 @@ TEST_F(EpochPruning, keeps_the_epochs_that_a_truncation_exposes) {
 
 TEST_F(EpochPruning, followers_and_watches_cannot_read_pruned_epochs) {
   add_epochs(10);
-  ASSERT_EQ(s.engine->oldest_epoch_start(partition(1)).value, 15U);
+  ASSERT_EQ(s.engine->replicas().oldest_epoch_start(partition(1)).value, 15U);
   EXPECT_TRUE(s.read_log(15));
   const auto blocks = s.read_log(14);
   ASSERT_FALSE(blocks);

@@ -1,6 +1,16 @@
 #include <numeric>
 #include <random>
 
+#include "cmd/partd/engine/index/expiry_finder.h"
+#include "cmd/partd/engine/index/index_integrity.h"
+#include "cmd/partd/engine/index/readers.h"
+#include "cmd/partd/engine/index/reclaimer.h"
+#include "cmd/partd/engine/index/sweeper.h"
+#include "cmd/partd/engine/log/quorum_logs.h"
+#include "cmd/partd/engine/reshaper.h"
+#include "cmd/partd/engine/snapshot_installer.h"
+#include "cmd/partd/engine/snapshots.h"
+#include "cmd/partd/engine/tenures.h"
 #include "lib/store/index/content.h"
 #include "lib/store/index/expiry_index.h"
 #include "test/support/encoding.h"
@@ -26,9 +36,9 @@ class ExpiryStore : public QuorumStore {
     settle();
   }
   bool split(uint8_t p, std::string_view key, uint8_t low, uint8_t high) {
-    return engine
-        ->divide(partition(p), id_of<model::AttemptId>(low), key, {partition(low), {low}, assignment(low)},
-                 {partition(high), {high}, assignment(high)}, nullptr)
+    return engine->reshaper()
+        .divide(partition(p), id_of<model::AttemptId>(low), key, {partition(low), {low}, assignment(low)},
+                {partition(high), {high}, assignment(high)}, nullptr)
         .has_value();
   }
   // One pass.
@@ -37,7 +47,7 @@ class ExpiryStore : public QuorumStore {
     std::string from;
     pages = 0;
     do {
-      engine->find_expired(partition(p), from, now, [&](base::Result<Engine::SweepPage> page) {
+      engine->expiry_finder().find(partition(p), from, now, [&](base::Result<SweepPage> page) {
         from = page.value().next;
         for (const auto& row : page->rows) keys.push_back(row.key);
       });
@@ -91,7 +101,7 @@ TEST_F(StoredExpiry, is_kept_by_the_memtable_the_journal_the_index_and_the_cache
   const auto check = [&] {
     run();
     for (const auto& record : records) {
-      const auto found = engine->get(partition(1), record.key).value().value_or(Found{});
+      const auto found = engine->readers().get(partition(1), record.key).value().value_or(Found{});
       EXPECT_EQ(found.expires_ms, record.expires_ms);
       EXPECT_EQ(found.value, record.value);
     }
@@ -109,20 +119,21 @@ TEST_F(StoredExpiry, is_kept_by_the_memtable_the_journal_the_index_and_the_cache
 TEST_F(StoredExpiry, the_summary_follows_splits_merges_and_overwrites) {
   ASSERT_TRUE(append(1, {expiring("a", 1, 500), expiring("z", 1, 300), put("plain", "v", 1)}));
   settle();
-  const auto whole = engine->expiring().at(partition(1));
+  const auto whole = engine->sweeper().expiring().at(partition(1));
   EXPECT_EQ(whole.count, 2U);
   EXPECT_EQ(whole.earliest_ms, 300U);
-  ASSERT_TRUE(engine->divide(partition(1), id_of<model::AttemptId>(1), "m", {partition(2), {2}, assignment(2)},
-                             {partition(3), {3}, assignment(3)}, nullptr));
+  ASSERT_TRUE(engine->reshaper().divide(partition(1), id_of<model::AttemptId>(1), "m",
+                                        {partition(2), {2}, assignment(2)}, {partition(3), {3}, assignment(3)},
+                                        nullptr));
   settle();
-  EXPECT_EQ(engine->expiring().at(partition(2)).earliest_ms, 500U);
-  ASSERT_TRUE(engine->merge_ends(partition(2), partition(3), id_of<model::AttemptId>(2),
-                                 {partition(4), {4}, assignment(4)}, nullptr));
+  EXPECT_EQ(engine->sweeper().expiring().at(partition(2)).earliest_ms, 500U);
+  ASSERT_TRUE(engine->reshaper().merge_ends(partition(2), partition(3), id_of<model::AttemptId>(2),
+                                            {partition(4), {4}, assignment(4)}, nullptr));
   settle();
-  EXPECT_EQ(engine->expiring().at(partition(4)), whole);
+  EXPECT_EQ(engine->sweeper().expiring().at(partition(4)), whole);
   ASSERT_TRUE(append(4, {put("a", "v", 2), del("z", 2)}));
   settle();
-  EXPECT_TRUE(engine->expiring().empty());
+  EXPECT_TRUE(engine->sweeper().expiring().empty());
 }
 
 TEST_F(StoredExpiry, a_search_reads_only_what_is_due_also_after_a_restart_and_a_split) {
@@ -131,7 +142,7 @@ TEST_F(StoredExpiry, a_search_reads_only_what_is_due_also_after_a_restart_and_a_
   EXPECT_EQ(expired(1, 200), "ay");
   EXPECT_EQ(pages, 1U);
   ASSERT_TRUE(open());
-  EXPECT_EQ(engine->next_expiries().at(partition(1)), 100U);
+  EXPECT_EQ(engine->expiry_finder().next_expiries().at(partition(1)), 100U);
   EXPECT_EQ(expired(1, 200), "ay");
   EXPECT_EQ(pages, 1U);
   ASSERT_TRUE(split(1, "z", 2, 3));
@@ -149,7 +160,7 @@ TEST_F(StoredExpiry, a_search_passes_the_overdue_records_of_a_sibling_once) {
   ASSERT_TRUE(append(3, {del("y", 2)}));
   settle();
   for (int pass = 0; pass < 10; pass++) EXPECT_EQ(expired(3, kLater - 5000), "");
-  EXPECT_EQ(engine->next_expiries().at(partition(3)), kLater);
+  EXPECT_EQ(engine->expiry_finder().next_expiries().at(partition(3)), kLater);
 }
 
 TEST_F(StoredExpiry, the_index_of_an_older_release_is_built_in_steps_that_survive_restarts) {
@@ -192,8 +203,8 @@ TEST_F(StoredExpiry, stale_entries_expire_nothing_and_are_removed) {
 TEST_F(StoredExpiry, a_dropped_replica_leaves_no_entries) {
   fill(100, kLater);
   EXPECT_EQ(entries(), 100U);
-  ASSERT_TRUE(wait([&](auto done) { return engine->drop(tenure(1, 1), done); }));
-  engine->purge_trash({}, [](const base::Status&) {});
+  ASSERT_TRUE(wait([&](auto done) { return engine->tenures().drop(tenure(1, 1), done); }));
+  engine->reclaimer().purge_trash({}, [](const base::Status&) {});
   settle();
   EXPECT_EQ(entries(), 0U);
 }
@@ -243,8 +254,8 @@ TEST(StoredExpiryModel, searches_match_the_records_through_crashes_splits_merges
         low = next;
         high = next + 1;
       } else if (event == 2) {
-        ASSERT_TRUE(s.engine->merge_ends(partition(low), partition(high), id_of<model::AttemptId>(next),
-                                         {partition(next), {next}, assignment(next)}, nullptr));
+        ASSERT_TRUE(s.engine->reshaper().merge_ends(partition(low), partition(high), id_of<model::AttemptId>(next),
+                                                    {partition(next), {next}, assignment(next)}, nullptr));
         low = high = next;
       }
       for (int tick = 0; tick < 8; tick++) s.pass(std::chrono::seconds(2));
@@ -252,7 +263,7 @@ TEST(StoredExpiryModel, searches_match_the_records_through_crashes_splits_merges
       std::set<std::string> expected, found;
       for (const auto& [key, ms] : expiries)
         if (ms != 0 && ms <= now) expected.insert(key);
-      for (const auto& [p, due_ms] : s.engine->next_expiries())
+      for (const auto& [p, due_ms] : s.engine->expiry_finder().next_expiries())
         if (due_ms <= now)
           for (const auto& key : s.expired_keys(p.bytes[0], now)) found.insert(key);
       ASSERT_EQ(found, expected) << step;
@@ -275,13 +286,13 @@ TEST_F(StoredExpiry, a_record_is_found_until_it_is_deleted_or_renewed) {
   EXPECT_EQ(expired(1, 8999), "") << "the memtable has the changes";
   settle();
   EXPECT_EQ(expired(1, 8999), "");
-  EXPECT_EQ(engine->next_expiries().at(partition(1)), 9000U);
+  EXPECT_EQ(engine->expiry_finder().next_expiries().at(partition(1)), 9000U);
 }
 
 TEST_F(StoredExpiry, records_from_repairs_and_snapshots_are_found) {
   const auto one = [](const char* key) { return payload_of({expiring(key, 1, 100)}); };
-  ASSERT_TRUE(wait([&](auto done) { return engine->replace(partition(1), {"-", "-"}, one("a"), done); }));
-  ASSERT_TRUE(wait([&](auto done) { return engine->ingest(tenure(1, 1), {1, one("b"), "b", true}, done); }));
+  ASSERT_TRUE(wait([&](auto done) { return engine->integrity().replace(partition(1), {"-", "-"}, one("a"), done); }));
+  ASSERT_TRUE(wait([&](auto done) { return engine->tenures().ingest(tenure(1, 1), {1, one("b"), "b", true}, done); }));
   EXPECT_EQ(expired(1, 100), "ab");
 
   QuorumStore source;
@@ -290,16 +301,17 @@ TEST_F(StoredExpiry, records_from_repairs_and_snapshots_are_found) {
   ASSERT_TRUE(create_quorum(2, 2));
   auto payload = one("c");
   ASSERT_TRUE(wire::stamp_records(payload, {1}, {2}));
-  ASSERT_TRUE(source.engine->build(partition(2), {model::BlockKind::epoch_start, {1}, {}}, "", nullptr));
-  ASSERT_TRUE(source.engine->build(partition(2), {model::BlockKind::data, {1}, {}}, payload, nullptr));
-  ASSERT_TRUE(source.engine->commit(partition(2), {2}));
+  ASSERT_TRUE(source.engine->quorum_logs().build(partition(2), {model::BlockKind::epoch_start, {1}, {}}, "", nullptr));
+  ASSERT_TRUE(source.engine->quorum_logs().build(partition(2), {model::BlockKind::data, {1}, {}}, payload, nullptr));
+  ASSERT_TRUE(source.engine->quorum_logs().commit(partition(2), {2}));
   source.settle();
   for (model::QuorumSnapshotPart part; !part.place.all;) {
-    source.engine->read_snapshot(partition(2), part.place, 4096, [&](const auto& read) { part = read.value(); });
+    source.engine->snapshots().read_snapshot(partition(2), part.place, 4096,
+                                             [&](const auto& read) { part = read.value(); });
     source.run();
-    ASSERT_TRUE(wait([&](auto done) { return engine->refill(partition(2), part, done); }));
+    ASSERT_TRUE(wait([&](auto done) { return engine->installer().refill(partition(2), part, done); }));
   }
-  ASSERT_TRUE(wait([&](auto done) { return engine->install(partition(2), done); }));
+  ASSERT_TRUE(wait([&](auto done) { return engine->installer().install(partition(2), done); }));
   EXPECT_EQ(expired(2, 100), "c");
 }
 

@@ -4,6 +4,10 @@
 #include <chrono>
 #include <string>
 
+#include "cmd/partd/engine/index/reclaimer.h"
+#include "cmd/partd/engine/log/quorum_logs.h"
+#include "cmd/partd/engine/replicas.h"
+#include "cmd/partd/engine/tenures.h"
 #include "test/support/encoding.h"
 #include "test/unit/partd/engine/quorum_fixture.h"
 
@@ -36,7 +40,7 @@ TEST(FullDisk, accepts_blocks_that_only_delete) {
   ASSERT_TRUE(s.append(2, {del("a", s.ms++)}));
   auto payload = payload_of({del("a", 1)});
   ASSERT_TRUE(wire::stamp_records(payload, {1}, {2}));
-  ASSERT_TRUE(s.engine->build(partition(1), {model::BlockKind::data, {1}, {}}, payload, nullptr));
+  ASSERT_TRUE(s.engine->quorum_logs().build(partition(1), {model::BlockKind::data, {1}, {}}, payload, nullptr));
   s.run();
   ASSERT_TRUE(s.commit(2));
   s.settle();
@@ -91,8 +95,8 @@ TEST(FullDisk, the_index_gets_the_space_of_the_next_segment) {
   const auto space = s.disk.free_space;
   set_free(s, 0);
   s.settle();
-  EXPECT_EQ(s.engine->applied(partition(1)).value().lsn.value, 1U);
-  EXPECT_TRUE(s.wait([&](auto done) { return s.engine->drop(tenure(1, 1), done); }));
+  EXPECT_EQ(s.engine->replicas().applied(partition(1)).value().lsn.value, 1U);
+  EXPECT_TRUE(s.wait([&](auto done) { return s.engine->tenures().drop(tenure(1, 1), done); }));
 
   s.files.before_commit = nullptr;
   set_free(s, space.free);
@@ -112,14 +116,14 @@ void drop_while_the_index_is_full(Store& s) {
   s.pass(std::chrono::seconds(2));
   ASSERT_TRUE(s.engine->status().read_only);
   s.files.before_commit = nullptr;
-  ASSERT_TRUE(s.wait([&](auto done) { return s.engine->drop(tenure(1, 1), done); }));
-  ASSERT_EQ(s.engine->applied(partition(2)).value().lsn.value, 0U);
+  ASSERT_TRUE(s.wait([&](auto done) { return s.engine->tenures().drop(tenure(1, 1), done); }));
+  ASSERT_EQ(s.engine->replicas().applied(partition(2)).value().lsn.value, 0U);
 }
 
 TEST(FullDisk, a_drop_does_not_wait_for_records_that_the_index_has_no_room_for) {
   Store s;
   drop_while_the_index_is_full(s);
-  s.engine->purge_trash({}, [](const base::Status&) {});
+  s.engine->reclaimer().purge_trash({}, [](const base::Status&) {});
   s.settle();
   EXPECT_FALSE(s.engine->status().read_only);
   EXPECT_EQ(s.engine->status().trash_tenures, 0U);
@@ -155,7 +159,7 @@ TEST(Trash, does_not_expire_by_an_unconfirmed_clock) {
   Store s;
   ASSERT_TRUE(s.open());
   ASSERT_TRUE(s.create(1, 1));
-  ASSERT_TRUE(s.wait([&](auto done) { return s.engine->drop(tenure(1, 1), done); }));
+  ASSERT_TRUE(s.wait([&](auto done) { return s.engine->tenures().drop(tenure(1, 1), done); }));
   s.engine->set_clock_confirmed(false);
   s.pass(std::chrono::hours(30));
   EXPECT_EQ(s.engine->status().trash_tenures, 1U);

@@ -10,6 +10,8 @@
 #include <fstream>
 #include <random>
 
+#include "cmd/partd/engine/index/index_integrity.h"
+#include "cmd/partd/engine/index/readers.h"
 #include "lib/store/index/content.h"
 #include "lib/store/index/lmdb/lmdb_index.h"
 #include "lib/store/index/row_checksum.h"
@@ -57,7 +59,7 @@ int failed_reads(Store& s, uint8_t p, const Records& records) {
     ScanRange range;
     range.reverse = reverse;
     size_t seen = 0;
-    const auto end = s.engine->scan(partition(p), range, [&](std::string_view key, const Found& found) {
+    const auto end = s.engine->readers().scan(partition(p), range, [&](std::string_view key, const Found& found) {
       EXPECT_EQ(found.value, records.at(std::string(key)).value);
       return ++seen > 0;
     });
@@ -69,12 +71,13 @@ int failed_reads(Store& s, uint8_t p, const Records& records) {
 }
 
 void repair(Store& s, const Records& records) {
-  for (const auto& damage : s.engine->damaged()) {
+  for (const auto& damage : s.engine->integrity().damaged()) {
     std::vector<model::Record> good;
     for (const auto& [key, record] : records)
       if (damage.interval.contains(key)) good.push_back(record);
-    ASSERT_TRUE(s.wait(
-        [&](auto done) { return s.engine->replace(damage.partition, damage.interval, payload_of(good), done); }));
+    ASSERT_TRUE(s.wait([&](auto done) {
+      return s.engine->integrity().replace(damage.partition, damage.interval, payload_of(good), done);
+    }));
   }
 }
 
@@ -96,9 +99,9 @@ TEST(IndexDamage, a_flipped_bit_is_never_served_and_can_be_repaired) {
     EXPECT_GT(failed_reads(s, 1, records) + failed_reads(s, 2, records), 0);
     if (seed % 3 == 0) {
       flush(s);
-      const auto damaged = s.engine->damaged();
+      const auto damaged = s.engine->integrity().damaged();
       ASSERT_TRUE(s.open());
-      EXPECT_EQ(s.engine->damaged(), damaged);
+      EXPECT_EQ(s.engine->integrity().damaged(), damaged);
       EXPECT_GT(failed_reads(s, 1, records) + failed_reads(s, 2, records), 0);
     }
     repair(s, records);

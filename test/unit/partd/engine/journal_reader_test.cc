@@ -2,6 +2,10 @@
 
 #include <gtest/gtest.h>
 
+#include "cmd/partd/engine/log/log_reader.h"
+#include "cmd/partd/engine/replicas.h"
+#include "cmd/partd/engine/reshaper.h"
+#include "cmd/partd/engine/tenures.h"
 #include "test/unit/partd/engine/quorum_fixture.h"
 #include "test/support/copied_log.h"
 
@@ -47,7 +51,7 @@ TEST(JournalReader, gives_a_partitions_blocks_in_order_and_follows) {
   s.advance();
   EXPECT_EQ(keys(*s.reader, 1, 1), (std::vector<std::string>{"a0", "a1", "a2", "a3", "a4"}));
   EXPECT_EQ(keys(*s.reader, 2, 3), (std::vector<std::string>{"b2", "b3", "b4"}));
-  EXPECT_EQ(*s.reader->end(partition(1)), *s.engine->durable(partition(1)));
+  EXPECT_EQ(*s.reader->end(partition(1)), *s.engine->replicas().durable(partition(1)));
   EXPECT_EQ(s.reader->oldest(partition(2))->value, 1U);
   ASSERT_TRUE(s.append(1, {put("a5", "v", 9), put("a6", "v", 9), put("a7", "v", 9)}));
   s.run();
@@ -81,7 +85,7 @@ TEST(JournalReader, says_whether_a_point_is_in_the_log) {
   for (int i = 0; i < 4; i++) {
     ASSERT_TRUE(s.append(1, {put("x", "1", s.ms++), put("y", "1", s.ms++)}));
     s.run();
-    points.push_back(*s.engine->durable(partition(1)));
+    points.push_back(*s.engine->replicas().durable(partition(1)));
   }
   s.advance();
   for (auto p : points) {
@@ -99,10 +103,10 @@ TEST(JournalReader, says_whether_a_point_is_in_the_log) {
 TEST(JournalReader, leads_a_childs_reader_into_the_parents_log) {
   Read s;
   for (const char* k : {"a", "m", "b"}) ASSERT_TRUE(s.write(1, k, "v"));
-  const auto middle = *s.engine->durable(partition(1));
+  const auto middle = *s.engine->replicas().durable(partition(1));
   ASSERT_TRUE(s.write(1, "n", "v"));
-  ASSERT_TRUE(s.engine->divide(partition(1), id_of<model::AttemptId>(1), "m", {partition(2), {2}, assignment(2)},
-                               {partition(3), {3}, {}}, nullptr));
+  ASSERT_TRUE(s.engine->reshaper().divide(partition(1), id_of<model::AttemptId>(1), "m",
+                                          {partition(2), {2}, assignment(2)}, {partition(3), {3}, {}}, nullptr));
   s.run();
   s.advance();
   EXPECT_EQ(s.reader->end(partition(2))->lsn.value, 4U);
@@ -127,7 +131,7 @@ TEST(JournalReader, the_log_of_a_dropped_copy_has_ended) {
   for (int i = 0; i < 5; i++) ASSERT_TRUE(s.write(1, std::to_string(i), "old"));
   s.advance();
   EXPECT_EQ(s.reader->end(partition(1))->lsn.value, 5U);
-  ASSERT_TRUE(s.wait([&](auto done) { return s.engine->drop(tenure(1, 1), done); }));
+  ASSERT_TRUE(s.wait([&](auto done) { return s.engine->tenures().drop(tenure(1, 1), done); }));
   s.advance();
   EXPECT_FALSE(s.reader->end(partition(1)));
   ASSERT_TRUE(s.create(1, 2));
@@ -172,8 +176,8 @@ TEST(JournalReader, a_parents_last_block_that_is_damaged_is_a_gap_in_the_childs_
     at.push_back(s.engine->status().head.offset);
     ASSERT_TRUE(s.write(1, k, "v"));
   }
-  ASSERT_TRUE(s.engine->divide(partition(1), id_of<model::AttemptId>(1), "m", {partition(2), {2}, assignment(2)},
-                               {partition(3), {3}, {}}, nullptr));
+  ASSERT_TRUE(s.engine->reshaper().divide(partition(1), id_of<model::AttemptId>(1), "m",
+                                          {partition(2), {2}, assignment(2)}, {partition(3), {3}, {}}, nullptr));
   s.run();
   s.disk.flip("journal/000000000001.seg", at[1] + 10);
   s.disk.flip("journal/000000000001.seg", at[2] + 10);
@@ -196,8 +200,8 @@ struct Neighbours : Read {
     reader = std::move(*JournalReader::open(disk));
   }
   model::LogPoint merge() {
-    const auto at = engine->merge_ends(partition(1), partition(2), id_of<model::AttemptId>(1),
-                                       {partition(3), {3}, assignment(3)}, nullptr);
+    const auto at = engine->reshaper().merge_ends(partition(1), partition(2), id_of<model::AttemptId>(1),
+                                                  {partition(3), {3}, assignment(3)}, nullptr);
     EXPECT_TRUE(at);
     run();
     return *at;
@@ -208,7 +212,7 @@ TEST(JournalReader, a_merges_target_has_a_log_of_its_own_and_the_two_are_read_un
   Neighbours s;
   for (const char* k : {"a", "b", "c"}) ASSERT_TRUE(s.write(1, k, "v"));
   for (const char* k : {"m", "n"}) ASSERT_TRUE(s.write(2, k, "v"));
-  const auto low = *s.engine->durable(partition(1)), high = *s.engine->durable(partition(2));
+  const auto low = *s.engine->replicas().durable(partition(1)), high = *s.engine->replicas().durable(partition(2));
   const auto start = s.merge();
   for (int life = 0; life < 2; life++) {
     s.advance();
@@ -246,7 +250,7 @@ TEST(JournalReader, the_damaged_end_of_a_merged_log_is_a_gap_in_it) {
     at.push_back(s.engine->status().head.offset);
     ASSERT_TRUE(s.write(1, k, "v"));
   }
-  const auto end = *s.engine->durable(partition(1));
+  const auto end = *s.engine->replicas().durable(partition(1));
   s.merge();
   s.disk.flip("journal/000000000001.seg", at[1] + 10);
   s.disk.flip("journal/000000000001.seg", at[2] + 10);
@@ -280,7 +284,7 @@ TEST(JournalReader, what_was_retired_is_gone_and_not_an_error) {
   s.kill();
   ASSERT_TRUE(s.open());
   ASSERT_TRUE(s.write(1, "first", "v"));
-  const auto first = *s.engine->durable(partition(1));
+  const auto first = *s.engine->replicas().durable(partition(1));
   s.advance();
   for (int i = 0; i < 200; i++) {
     ASSERT_TRUE(s.write(1, std::to_string(i), std::string(2000, 'x')));
@@ -305,8 +309,9 @@ TEST(JournalReader, what_came_after_a_divide_and_was_retired_is_not_taken_for_no
   s.kill();
   ASSERT_TRUE(s.open());
   ASSERT_TRUE(s.write(1, "a", "v"));
-  ASSERT_TRUE(s.engine->divide(partition(1), id_of<model::AttemptId>(1), "m", {partition(2), {2}, assignment(2)},
-                               {partition(3), {3}, assignment(3)}, nullptr));
+  ASSERT_TRUE(s.engine->reshaper().divide(partition(1), id_of<model::AttemptId>(1), "m",
+                                          {partition(2), {2}, assignment(2)}, {partition(3), {3}, assignment(3)},
+                                          nullptr));
   s.run();
   s.advance();
   auto late = std::move(*JournalReader::open(s.disk));
@@ -330,10 +335,11 @@ TEST(JournalReader, what_came_after_a_divide_and_was_retired_is_not_taken_for_no
 TEST(JournalReader, a_new_tenure_of_a_child_goes_on_from_no_parent) {
   Read s;
   for (const char* k : {"a", "m", "b"}) ASSERT_TRUE(s.write(1, k, "v"));
-  ASSERT_TRUE(s.engine->divide(partition(1), id_of<model::AttemptId>(1), "m", {partition(2), {2}, assignment(2)},
-                               {partition(3), {3}, assignment(3)}, nullptr));
+  ASSERT_TRUE(s.engine->reshaper().divide(partition(1), id_of<model::AttemptId>(1), "m",
+                                          {partition(2), {2}, assignment(2)}, {partition(3), {3}, assignment(3)},
+                                          nullptr));
   s.run();
-  ASSERT_TRUE(s.wait([&](auto done) { return s.engine->drop(tenure(2, 2), done); }));
+  ASSERT_TRUE(s.wait([&](auto done) { return s.engine->tenures().drop(tenure(2, 2), done); }));
   ASSERT_TRUE(s.create(2, 7));
   ASSERT_TRUE(s.write(2, "c", "v"));
   s.advance();
@@ -380,7 +386,7 @@ TEST(JournalReader, gives_a_quorum_tables_log_as_it_is_and_not_what_was_cut) {
   for (int i = 0; i < 5; i++) ASSERT_TRUE(s.build(1, "k", std::to_string(i)));
   s.run();
   same();
-  const auto keep = s.engine->point_at(partition(1), {3});
+  const auto keep = s.engine->log_reader().point_at(partition(1), {3});
   const auto cut = s.log().end;
   ASSERT_TRUE(s.truncate(*keep));
   same();
@@ -404,7 +410,7 @@ TEST(JournalReader, a_new_replica_of_a_merged_partition_inherits_nothing) {
   Neighbours s;
   for (const char* k : {"a", "b", "c"}) ASSERT_TRUE(s.write(1, k, "v"));
   const auto start = s.merge();
-  ASSERT_TRUE(s.wait([&](auto done) { return s.engine->drop(tenure(3, 3), done); }));
+  ASSERT_TRUE(s.wait([&](auto done) { return s.engine->tenures().drop(tenure(3, 3), done); }));
   ASSERT_TRUE(s.create(3, 7));
   s.advance();
   EXPECT_EQ(s.reader->merge_into(partition(3)), nullptr);
@@ -418,10 +424,11 @@ TEST(JournalReader, a_new_replica_of_a_merged_partition_inherits_nothing) {
 TEST(JournalReader, an_empty_new_replica_of_a_split_child_has_no_log) {
   Read s;
   ASSERT_TRUE(s.write(1, "a", "v"));
-  ASSERT_TRUE(s.engine->divide(partition(1), id_of<model::AttemptId>(1), "m", {partition(2), {2}, assignment(2)},
-                               {partition(3), {3}, assignment(3)}, nullptr));
+  ASSERT_TRUE(s.engine->reshaper().divide(partition(1), id_of<model::AttemptId>(1), "m",
+                                          {partition(2), {2}, assignment(2)}, {partition(3), {3}, assignment(3)},
+                                          nullptr));
   s.run();
-  ASSERT_TRUE(s.wait([&](auto done) { return s.engine->drop(tenure(2, 2), done); }));
+  ASSERT_TRUE(s.wait([&](auto done) { return s.engine->tenures().drop(tenure(2, 2), done); }));
   ASSERT_TRUE(s.create(2, 7));
   s.advance();
   EXPECT_FALSE(s.reader->end(partition(2)));

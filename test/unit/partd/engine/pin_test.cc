@@ -1,6 +1,9 @@
 // Pins: one state of a partition for the pages of a scan, whatever is written, applied and divided meanwhile.
 #include <gtest/gtest.h>
 
+#include "cmd/partd/engine/index/pins.h"
+#include "cmd/partd/engine/index/readers.h"
+#include "cmd/partd/engine/log/quorum_logs.h"
 #include "lib/common/base/random.h"
 #include "test/unit/partd/engine/quorum_fixture.h"
 
@@ -25,21 +28,21 @@ struct Pinning : QuorumStore {
     run();
     ASSERT_TRUE(commit(log().durable.lsn.value));
   }
-  base::Result<Engine::Pin> pin(uint8_t p = 1) {
-    std::optional<base::Result<Engine::Pin>> got;
-    engine->pin(partition(p), [&](base::Result<Engine::Pin> r) { got.emplace(std::move(r)); });
+  base::Result<Pin> pin(uint8_t p = 1) {
+    std::optional<base::Result<Pin>> got;
+    engine->pins().pin(partition(p), [&](base::Result<Pin> r) { got.emplace(std::move(r)); });
     for (int i = 0; i < 100 && !got; i++) run();
     EXPECT_TRUE(got.has_value());
     return std::move(*got);
   }
-  base::Result<Engine::ScanRows> page(const Engine::Pin& of, const ScanRange& range) {
-    base::Result<Engine::ScanRows> rows = base::fail(Code::cancelled, "not called back");
-    engine->scan_async(of, range, [&](base::Result<Engine::ScanRows> r) { rows = std::move(r); });
+  base::Result<ScanRows> page(const Pin& of, const ScanRange& range) {
+    base::Result<ScanRows> rows = base::fail(Code::cancelled, "not called back");
+    engine->pins().scan_async(of, range, [&](base::Result<ScanRows> r) { rows = std::move(r); });
     run();
     return rows;
   }
   // All of it in pages of so many.
-  Rows read(const Engine::Pin& of, uint32_t records, bool reverse = false) {
+  Rows read(const Pin& of, uint32_t records, bool reverse = false) {
     Rows all;
     ScanRange range;
     range.reverse = reverse;
@@ -81,7 +84,7 @@ TEST(Pin, does_not_depend_on_what_of_it_was_in_memory) {
   SCOPED_TRACE(seed);
   base::SeededRandom dice(seed);
   Pinning s;
-  std::vector<std::pair<Engine::Pin, Rows>> pins;
+  std::vector<std::pair<Pin, Rows>> pins;
   for (int i = 0; i < 400; i++) {
     s.put("k" + std::to_string(dice.u64() % 60), std::to_string(i));
     if (dice.u64() % 40 == 0) s.settle();
@@ -101,11 +104,11 @@ TEST(Pin, does_not_depend_on_what_of_it_was_in_memory) {
 TEST(Pin, hides_later_writes_to_the_memtable_that_it_shares) {
   base::SeededRandom dice(7);
   Pinning s(/*large=*/true);
-  std::vector<std::pair<Engine::Pin, Rows>> pins;
+  std::vector<std::pair<Pin, Rows>> pins;
   for (int i = 0; i < 1500; i++) {
     s.put("k" + std::to_string(dice.below(200)), std::to_string(i));
     if (dice.chance(0.01)) s.settle();
-    if (dice.chance(0.05)) pins.emplace_back(s.engine->pin_together({partition(1)}).value().front(), s.all(1));
+    if (dice.chance(0.05)) pins.emplace_back(s.engine->pins().pin_together({partition(1)}).value().front(), s.all(1));
     if (dice.chance(0.005)) pins.clear();
     if (pins.empty() || !dice.chance(0.2)) continue;
     const auto& [pin, rows] = pins[dice.below(pins.size())];
@@ -116,7 +119,7 @@ TEST(Pin, hides_later_writes_to_the_memtable_that_it_shares) {
 TEST(Pin, there_are_so_many_and_not_one_more_until_one_is_let_go) {
   Pinning s;
   s.put("a", "1");
-  std::vector<Engine::Pin> pins;
+  std::vector<Pin> pins;
   for (size_t i = 0; i < kPinsMax; i++) {
     auto pin = s.pin();
     ASSERT_TRUE(pin);
@@ -142,7 +145,8 @@ TEST(Pin, serves_the_pages_of_several_readers_in_turn) {
   for (const auto* from : {"b", "a", "b"}) {
     ScanRange range;
     range.from = from;
-    s.engine->scan_async(*pin, range, [&](auto rows) { first_keys.push_back(rows ? rows->rows.at(0).key : "error"); });
+    s.engine->pins().scan_async(*pin, range,
+                                [&](auto rows) { first_keys.push_back(rows ? rows->rows.at(0).key : "error"); });
   }
   s.run();
   EXPECT_EQ(first_keys, (std::vector<std::string>{"b", "a", "b"}));
@@ -156,13 +160,13 @@ TEST(Pin, reads_a_memtable_that_is_larger_than_what_one_page_looks_at) {
     std::vector<std::pair<std::string, std::string>> puts;
     for (int i = 0; i < 500; i++) puts.emplace_back("k" + std::to_string((block * 500) + i), "v");
     expected.insert(puts.begin(), puts.end());
-    ASSERT_TRUE(s.engine->build(partition(1), {model::BlockKind::data, {1}, s.log().commit},
-                                quorum_payload({1}, s.log().end.lsn.next(), puts), nullptr));
+    ASSERT_TRUE(s.engine->quorum_logs().build(partition(1), {model::BlockKind::data, {1}, s.log().commit},
+                                              quorum_payload({1}, s.log().end.lsn.next(), puts), nullptr));
     s.run();
     ASSERT_TRUE(s.commit(s.log().durable.lsn.value));
   }
   ASSERT_EQ(s.engine->status().applied_records, 0U);
-  const auto pins = s.engine->pin_together({partition(1)});
+  const auto pins = s.engine->pins().pin_together({partition(1)});
   ASSERT_TRUE(pins);
   EXPECT_EQ(s.read(pins->front(), 1000), expected);
   EXPECT_EQ(s.read(pins->front(), 1000, true), expected);
@@ -172,7 +176,7 @@ TEST(Pin, reports_a_flushed_memtable_once_however_many_pins_keep_it) {
   constexpr size_t kValueBytes = 900;
   Pinning s;
   for (int i = 0; i < 10; i++) s.put("k" + std::to_string(i), std::string(kValueBytes, 'x'));
-  auto first = s.engine->pin_together({partition(1)}), second = s.engine->pin_together({partition(1)});
+  auto first = s.engine->pins().pin_together({partition(1)}), second = s.engine->pins().pin_together({partition(1)});
   ASSERT_TRUE(first && second);
   EXPECT_EQ(s.engine->status().pins, 2U);
   EXPECT_EQ(s.engine->status().pinned_bytes, 0U);

@@ -1,6 +1,12 @@
 // A quorum table's partition divided at the cut.
 #include <gtest/gtest.h>
 
+#include "cmd/partd/engine/log/log_reader.h"
+#include "cmd/partd/engine/log/quorum_logs.h"
+#include "cmd/partd/engine/replicas.h"
+#include "cmd/partd/engine/reshaper.h"
+#include "cmd/partd/engine/snapshots.h"
+#include "cmd/partd/engine/tenures.h"
 #include "lib/store/index/divide.h"
 #include "lib/store/index/rows.h"
 #include "lib/store/journal/journal_format.h"
@@ -32,8 +38,8 @@ class DividedStore : public QuorumStore {
   }
   void write_as(uint64_t number, const std::string& key, uint8_t p = 1) {
     const auto first = log(p).end.lsn.next();
-    ASSERT_TRUE(engine->build(partition(p), {model::BlockKind::data, {1}, log(p).commit},
-                              quorum_payload({1}, first, {{key, "v"}}, {kClient, number}), nullptr));
+    ASSERT_TRUE(engine->quorum_logs().build(partition(p), {model::BlockKind::data, {1}, log(p).commit},
+                                            quorum_payload({1}, first, {{key, "v"}}, {kClient, number}), nullptr));
     run();
     ASSERT_TRUE(commit(log(p).end.lsn.value, p));
   }
@@ -46,19 +52,18 @@ class DividedStore : public QuorumStore {
   }
   // A cut block, committed unless it is said otherwise.
   LogPoint cut(bool committed = true) {
-    EXPECT_TRUE(engine->build(partition(1), {model::BlockKind::cut, log().end.epoch, log().commit},
-                              std::string(16, 'a'), nullptr));
+    EXPECT_TRUE(engine->quorum_logs().build(partition(1), {model::BlockKind::cut, log().end.epoch, log().commit},
+                                            std::string(16, 'a'), nullptr));
     run();
     if (committed) {
       EXPECT_TRUE(commit(log().end.lsn.value));
     }
     return log().end;
   }
-  base::Result<LogPoint> divide(const LogPoint& at, uint8_t attempt = 9, bool with_high = true,
-                                Engine::Done done = nullptr) {
-    return engine->divide_at(partition(1), at, id_of<model::AttemptId>(attempt), "m",
-                             {partition(2), {2}, assignment(2)},
-                             {partition(3), {3}, with_high ? assignment(3) : model::AssignmentId{}}, std::move(done));
+  base::Result<LogPoint> divide(const LogPoint& at, uint8_t attempt = 9, bool with_high = true, Done done = nullptr) {
+    return engine->reshaper().divide_at(
+        partition(1), at, id_of<model::AttemptId>(attempt), "m", {partition(2), {2}, assignment(2)},
+        {partition(3), {3}, with_high ? assignment(3) : model::AssignmentId{}}, std::move(done));
   }
   // As those ask who are told to ask again.
   base::Result<LogPoint> divide_in_the_end(const LogPoint& at) {
@@ -103,7 +108,7 @@ TEST(QuorumDivide, children_begin_at_the_cut_and_are_read_and_written_at_once) {
   const auto at = s.cut();
   const auto before = s.log();
   ASSERT_TRUE(s.divide(at));
-  EXPECT_FALSE(s.engine->quorum_log(partition(1)));
+  EXPECT_FALSE(s.engine->quorum_logs().state(partition(1)));
   for (const auto p : kChildren) {
     const auto log = s.log(p);
     EXPECT_EQ(log.end, at);
@@ -115,7 +120,7 @@ TEST(QuorumDivide, children_begin_at_the_cut_and_are_read_and_written_at_once) {
     EXPECT_EQ(log.promised.value, 0U) << "nobody promised anything about a child";
     EXPECT_EQ(log.highest, at.epoch);
     EXPECT_TRUE(log.whole);
-    EXPECT_EQ(s.engine->find(partition(p))->log_start, at);
+    EXPECT_EQ(s.engine->replicas().find(partition(p))->log_start, at);
   }
   EXPECT_EQ(s.all(2), (Rows{{"a", "1"}}));
   EXPECT_EQ(s.all(3), (Rows{{"z", "2"}}));
@@ -128,7 +133,7 @@ TEST(QuorumDivide, children_begin_at_the_cut_and_are_read_and_written_at_once) {
   EXPECT_EQ(s.all(2), (Rows{{"a", "1"}, {"b", "3"}}));
   EXPECT_EQ(s.all(3), (Rows{{"y", "4"}, {"z", "2"}}));
   EXPECT_EQ(s.read_log(at.lsn.value + 1, 1 << 20, 2)->front().header.prev_crc, at.crc);
-  EXPECT_EQ(s.engine->point_at(partition(2), at.lsn), at);
+  EXPECT_EQ(s.engine->log_reader().point_at(partition(2), at.lsn), at);
   EXPECT_FALSE(s.read_log(at.lsn.value, 1 << 20, 2)) << "the parent's log is no child's";
   EXPECT_FALSE(s.take(block_after(at, 1, 5, at.lsn.value, {})));
 }
@@ -158,7 +163,7 @@ TEST(QuorumDivide, at_a_cut_whose_segment_is_not_kept_any_more) {
     }
     ASSERT_EQ(s.read_log(at.lsn.value).error().code, Code::not_found) << "its segment is gone";
     if (later_life) s.lose_power();
-    EXPECT_EQ(s.engine->point_at(partition(1), at.lsn), at);
+    EXPECT_EQ(s.engine->log_reader().point_at(partition(1), at.lsn), at);
     const auto divided = s.divide_in_the_end(at);
     ASSERT_TRUE(divided) << base::to_string(divided.error());
     EXPECT_EQ(s.all(2), (Rows{{"a", "1"}}));
@@ -198,7 +203,7 @@ TEST(QuorumDivide, is_found_again_by_every_start) {
       ASSERT_TRUE(s.commit(s.log(2).end.lsn.value, 2));
       EXPECT_EQ(s.all(2), (Rows{{"a", "1"}, {"b", "3"}}));
       EXPECT_EQ(s.all(3), (Rows{{"z", "2"}}));
-      EXPECT_FALSE(s.engine->quorum_log(partition(1)));
+      EXPECT_FALSE(s.engine->quorum_logs().state(partition(1)));
       EXPECT_EQ(s.divide(at).value(), at) << "once more, and nothing happens";
       s.run();
       s.pass(std::chrono::seconds(2));
@@ -211,8 +216,8 @@ TEST(QuorumDivide, what_is_not_visible_yet_is_waited_for) {
   s.write("a", "1");
   bool durable = false;
   ASSERT_TRUE(s.build(1, "z", "2"));
-  ASSERT_TRUE(
-      s.engine->build(partition(1), {model::BlockKind::cut, {1}, s.log().commit}, std::string(16, 'x'), nullptr));
+  ASSERT_TRUE(s.engine->quorum_logs().build(partition(1), {model::BlockKind::cut, {1}, s.log().commit},
+                                            std::string(16, 'x'), nullptr));
   const auto at = s.log().end;
   EXPECT_EQ(s.divide(at).error().code, Code::unavailable) << "nothing of it is on the disk";
   s.run();
@@ -263,14 +268,14 @@ TEST(QuorumDivide, epochs_that_began_behind_the_cut_are_not_the_childrens_nor_is
     EXPECT_EQ(s.log().log_time_ms, time + 10000);
     if (applied) {
       s.settle();
-      ASSERT_GT(s.engine->applied(partition(1))->lsn, at.lsn);
+      ASSERT_GT(s.engine->replicas().applied(partition(1))->lsn, at.lsn);
     }
     ASSERT_TRUE(s.divide_in_the_end(at));
     for (int life = 0; life < 3; life++) {
       EXPECT_EQ(s.log(2).end, at);
       EXPECT_EQ(s.log(2).log_time_ms, time);
       EXPECT_EQ(s.log(3).epochs, (std::vector<model::EpochStart>{{{1}, {1}}}));
-      EXPECT_EQ(s.engine->applied(partition(3))->lsn <= at.lsn, true);
+      EXPECT_EQ(s.engine->replicas().applied(partition(3))->lsn <= at.lsn, true);
       EXPECT_EQ(s.series(kClient, 2).now_ms, time);
       EXPECT_NE(s.series(kClient, 3).window.find(1), nullptr);
       s.lose_power();
@@ -289,14 +294,17 @@ TEST(QuorumDivide, is_refused_where_it_would_lose_or_repeat_something) {
   EXPECT_EQ(s.divide({{1}, {at.lsn.value + 5}, 0}).error().code, Code::not_found);
   const ChildSpec low{partition(2), {2}, assignment(2)}, high{partition(3), {3}, assignment(3)};
   const auto attempt = id_of<model::AttemptId>(9);
-  EXPECT_EQ(s.engine->divide_at(partition(1), at, attempt, "", low, high, nullptr).error().code, Code::invalid);
-  EXPECT_EQ(s.engine->divide_at(partition(8), at, attempt, "m", low, high, nullptr).error().code, Code::not_found);
-  EXPECT_EQ(s.engine->divide(partition(1), attempt, "m", low, high, nullptr).error().code, Code::invalid);
+  EXPECT_EQ(s.engine->reshaper().divide_at(partition(1), at, attempt, "", low, high, nullptr).error().code,
+            Code::invalid);
+  EXPECT_EQ(s.engine->reshaper().divide_at(partition(8), at, attempt, "m", low, high, nullptr).error().code,
+            Code::not_found);
+  EXPECT_EQ(s.engine->reshaper().divide(partition(1), attempt, "m", low, high, nullptr).error().code, Code::invalid);
   ASSERT_TRUE(s.create(5, 5));
-  EXPECT_EQ(s.engine->divide_at(partition(5), {}, attempt, "m", low, high, nullptr).error().code, Code::invalid);
+  EXPECT_EQ(s.engine->reshaper().divide_at(partition(5), {}, attempt, "m", low, high, nullptr).error().code,
+            Code::invalid);
   ASSERT_TRUE(s.create_quorum(3, 4, {"m", ""}));
   EXPECT_EQ(s.divide(at).error().code, Code::exists);
-  ASSERT_TRUE(s.wait([&](auto done) { return s.engine->set_aside(tenure(3, 4), true, done); }));
+  ASSERT_TRUE(s.wait([&](auto done) { return s.engine->tenures().set_aside(tenure(3, 4), true, done); }));
   ASSERT_TRUE(s.divide(at));
   EXPECT_EQ(s.divide(at, 8).error().code, Code::conflict);
   EXPECT_EQ(s.divide(other).error().code, Code::conflict);
@@ -309,8 +317,8 @@ TEST(QuorumDivide, never_gives_up_what_is_committed_behind_the_cut) {
   EXPECT_EQ(s.divide_in_the_end(at).error().code, Code::faulted);
   DividedStore t;
   const auto aborted = t.cut();
-  ASSERT_TRUE(
-      t.engine->build(partition(1), {model::BlockKind::uncut, {1}, t.log().commit}, std::string(16, 'x'), nullptr));
+  ASSERT_TRUE(t.engine->quorum_logs().build(partition(1), {model::BlockKind::uncut, {1}, t.log().commit},
+                                            std::string(16, 'x'), nullptr));
   t.run();
   ASSERT_TRUE(t.commit(t.log().end.lsn.value));
   EXPECT_EQ(t.divide_in_the_end(aborted).error().code, Code::faulted);
@@ -324,13 +332,13 @@ TEST(QuorumDivide, a_child_that_is_not_here_leaves_its_part_with_the_parent_that
   ASSERT_TRUE(s.divide(at, 9, false));
   s.settle();
   EXPECT_EQ(s.all(2), (Rows{{"a", "1"}}));
-  EXPECT_FALSE(s.engine->find(partition(3)));
-  const auto parent = s.engine->find(tenure(1, 1));
+  EXPECT_FALSE(s.engine->replicas().find(partition(3)));
+  const auto parent = s.engine->replicas().find(tenure(1, 1));
   ASSERT_TRUE(parent);
   EXPECT_EQ(parent->state, TenureState::aside);
   EXPECT_EQ(parent->mode, LogMode::quorum);
   EXPECT_EQ(parent->interval, (model::Interval{"m", ""}));
-  ASSERT_TRUE(s.wait([&](auto done) { return s.engine->drop(tenure(1, 1), done); }));
+  ASSERT_TRUE(s.wait([&](auto done) { return s.engine->tenures().drop(tenure(1, 1), done); }));
   s.lose_power();
   EXPECT_EQ(s.all(2), (Rows{{"a", "1"}}));
   EXPECT_EQ(s.divide(at, 9, false).value(), at);
@@ -357,11 +365,12 @@ TEST(QuorumDivide, the_parents_series_are_both_childrens_and_those_childrens) {
   };
   EXPECT_TRUE(both(2) && both(3));
   // The high child is divided once more.
-  ASSERT_TRUE(
-      s.engine->build(partition(3), {model::BlockKind::cut, {2}, s.log(3).commit}, std::string(16, 'x'), nullptr));
+  ASSERT_TRUE(s.engine->quorum_logs().build(partition(3), {model::BlockKind::cut, {2}, s.log(3).commit},
+                                            std::string(16, 'x'), nullptr));
   s.run();
-  ASSERT_TRUE(s.engine->divide_at(partition(3), s.log(3).end, id_of<model::AttemptId>(8), "t",
-                                  {partition(4), {4}, assignment(4)}, {partition(5), {5}, assignment(5)}, nullptr));
+  ASSERT_TRUE(s.engine->reshaper().divide_at(partition(3), s.log(3).end, id_of<model::AttemptId>(8), "t",
+                                             {partition(4), {4}, assignment(4)}, {partition(5), {5}, assignment(5)},
+                                             nullptr));
   s.run();
   for (int life = 0; life < 3; life++) {
     EXPECT_TRUE(both(2) && both(4) && both(5));
@@ -454,7 +463,7 @@ TEST(QuorumDivide, children_of_a_damaged_log_lack_records_until_a_snapshot_bring
         EXPECT_FALSE(s.log(p).whole);
         EXPECT_TRUE(s.log(p).hole) << "it takes no part before a snapshot has taken its place";
         base::Result<model::QuorumSnapshotPart> got = base::fail(Code::cancelled, "no answer");
-        s.engine->read_snapshot(partition(p), {}, 300, [&](auto part) { got = std::move(part); });
+        s.engine->snapshots().read_snapshot(partition(p), {}, 300, [&](auto part) { got = std::move(part); });
         s.run();
         EXPECT_EQ(got.error().code, Code::corrupt);
       }
@@ -592,7 +601,7 @@ TEST(QuorumDivide, a_note_that_no_divide_writes_is_refused_by_recovery) {
     const auto opened = recover_with(s, note);
     if (*what == '\0') {
       ASSERT_TRUE(opened) << base::to_string(opened.error());
-      EXPECT_TRUE(s.engine->find(partition(2)) && s.engine->find(partition(3)));
+      EXPECT_TRUE(s.engine->replicas().find(partition(2)) && s.engine->replicas().find(partition(3)));
     } else {
       ASSERT_FALSE(opened);
       EXPECT_EQ(opened.error().code, Code::corrupt);

@@ -1,6 +1,10 @@
 // Logs of quorum tables through the engine.
 #include <gtest/gtest.h>
 
+#include "cmd/partd/engine/log/log_reader.h"
+#include "cmd/partd/engine/log/quorum_logs.h"
+#include "cmd/partd/engine/replicas.h"
+#include "cmd/partd/engine/reshaper.h"
 #include "lib/store/journal/journal.h"
 #include "test/unit/partd/engine/quorum_fixture.h"
 
@@ -215,13 +219,13 @@ TEST(Quorum, push_calls_and_quorum_calls_do_not_mix) {
   Leader s;
   ASSERT_TRUE(s.create(2, 2));
   EXPECT_EQ(s.append(1, {put("k", "v", 1)}).error().code, Code::invalid);
-  EXPECT_EQ(s.engine->commit(partition(2), {1}).error().code, Code::invalid);
-  EXPECT_EQ(s.engine->commit(partition(3), {1}).error().code, Code::not_found);
-  EXPECT_FALSE(s.engine->quorum_log(partition(2)));
-  EXPECT_EQ(s.engine->find(partition(1))->mode, LogMode::quorum);
-  EXPECT_EQ(s.engine->find(partition(2))->mode, LogMode::push);
+  EXPECT_EQ(s.engine->quorum_logs().commit(partition(2), {1}).error().code, Code::invalid);
+  EXPECT_EQ(s.engine->quorum_logs().commit(partition(3), {1}).error().code, Code::not_found);
+  EXPECT_FALSE(s.engine->quorum_logs().state(partition(2)));
+  EXPECT_EQ(s.engine->replicas().find(partition(1))->mode, LogMode::quorum);
+  EXPECT_EQ(s.engine->replicas().find(partition(2))->mode, LogMode::push);
   const ChildSpec low{partition(4), {4}, assignment(4)}, high{partition(5), {5}, assignment(5)};
-  EXPECT_EQ(s.engine->divide(partition(1), id_of<model::AttemptId>(1), "m", low, high, nullptr).error().code,
+  EXPECT_EQ(s.engine->reshaper().divide(partition(1), id_of<model::AttemptId>(1), "m", low, high, nullptr).error().code,
             Code::invalid);
 }
 
@@ -236,8 +240,8 @@ TEST(Quorum, a_promise_is_there_after_a_restart_and_only_grows) {
   EXPECT_EQ(s.log().highest.value, 5U);
   EXPECT_EQ(s.log().end.epoch.value, 1U);  // a seal is no block of the log
   bool early = false;
-  ASSERT_TRUE(s.engine->seal(partition(1), {7}, nullptr));
-  ASSERT_TRUE(s.engine->seal(partition(1), {6}, [&](const base::Status&) { early = true; }));
+  ASSERT_TRUE(s.engine->quorum_logs().seal(partition(1), {7}, nullptr));
+  ASSERT_TRUE(s.engine->quorum_logs().seal(partition(1), {6}, [&](const base::Status&) { early = true; }));
   s.lose_power();
   EXPECT_FALSE(early);
   EXPECT_EQ(s.log().promised.value, 5U);
@@ -282,7 +286,7 @@ TEST(Quorum, a_cut_ends_the_log_where_it_says_and_what_was_cut_lies_in_the_trash
     ASSERT_EQ(blocks.size(), 6U) << life;
     for (size_t i = 0; i < blocks.size(); i++) EXPECT_EQ(blocks[i].header.first.value, i + 1);
     EXPECT_EQ(blocks[5].header.epoch.value, 2U);
-    EXPECT_EQ(s.engine->point_at(partition(1), {5}), point_of(blocks[4].header));
+    EXPECT_EQ(s.engine->log_reader().point_at(partition(1), {5}), point_of(blocks[4].header));
     if (life == 1) s.settle();
     s.lose_power();
   }
@@ -306,7 +310,7 @@ TEST(Quorum, a_cut_that_races_the_sync_of_what_it_cuts_confirms_none_of_it) {
     }));
     if (under_way) s.lanes->step();  // the group is with the journal's lane, not synced
     bool cut = false;
-    ASSERT_TRUE(s.engine->truncate(partition(1), keep, [&](const base::Status& d) {
+    ASSERT_TRUE(s.engine->quorum_logs().truncate(partition(1), keep, [&](const base::Status& d) {
       cut = d.has_value();
       order.emplace_back("truncate");
     }));

@@ -4,6 +4,10 @@
 #include <string>
 #include <vector>
 
+#include "cmd/partd/engine/log/deduplication.h"
+#include "cmd/partd/engine/log/log_reader.h"
+#include "cmd/partd/engine/log/quorum_logs.h"
+#include "cmd/partd/engine/tenures.h"
 #include "lib/common/model/series.h"
 #include "lib/store/journal/journal_format.h"
 #include "test/support/encoding.h"
@@ -67,53 +71,54 @@ class QuorumStore : public Store {
  public:
   base::Status create_quorum(uint8_t p, uint8_t a, model::Interval interval = {}) {
     return wait([&](auto done) {
-      return engine->create({tenure(p, a), id_of<model::TableUuid>(7), {p}, std::move(interval), LogMode::quorum},
-                            done);
+      return engine->tenures().create(
+          {tenure(p, a), id_of<model::TableUuid>(7), {p}, std::move(interval), LogMode::quorum}, done);
     });
   }
   QuorumLog log(uint8_t p = 1) {
-    const auto l = engine->quorum_log(partition(p));
+    const auto l = engine->quorum_logs().state(partition(p));
     EXPECT_TRUE(l.has_value());
     return l ? *l : QuorumLog{};
   }
   // One record, appended; the lanes are not run.
   base::Result<model::BlockHeader> build(uint64_t epoch, const std::string& key, const std::string& value,
-                                         Engine::Taken done = nullptr, uint8_t p = 1) {
+                                         QuorumLogs::Taken done = nullptr, uint8_t p = 1) {
     const auto first = log(p).end.lsn.next();
-    return engine->build(partition(p), {model::BlockKind::data, {epoch}, log(p).commit},
-                         quorum_payload({epoch}, first, {{key, value}}), std::move(done));
+    return engine->quorum_logs().build(partition(p), {model::BlockKind::data, {epoch}, log(p).commit},
+                                       quorum_payload({epoch}, first, {{key, value}}), std::move(done));
   }
   // The same, as a client's.
   base::Result<model::BlockHeader> build_as(const Whose& whose, const std::string& key, const std::string& value,
                                             uint8_t p = 1) {
     const auto first = log(p).end.lsn.next();
-    return engine->build(partition(p), {model::BlockKind::data, {1}, log(p).commit},
-                         quorum_payload({1}, first, {{key, value}}, whose), nullptr);
+    return engine->quorum_logs().build(partition(p), {model::BlockKind::data, {1}, log(p).commit},
+                                       quorum_payload({1}, first, {{key, value}}, whose), nullptr);
   }
   model::ClientSeries series(uint64_t client, uint8_t p = 1) {
-    const auto got = engine->series(partition(p), client);
+    const auto got = engine->deduplication().series(partition(p), client);
     EXPECT_TRUE(got) << base::to_string(got.error());
     run();
     return got ? *got : model::ClientSeries{};
   }
   base::Result<model::BlockHeader> begin_epoch(uint64_t epoch, uint8_t p = 1) {
-    return engine->build(partition(p), {model::BlockKind::epoch_start, {epoch}, log(p).commit}, "", nullptr);
+    return engine->quorum_logs().build(partition(p), {model::BlockKind::epoch_start, {epoch}, log(p).commit}, "",
+                                       nullptr);
   }
-  base::Result<model::LogPoint> take(const model::Block& b, Engine::Taken done = nullptr, Sync sync = Sync::now) {
-    return engine->take(b.header.partition, b.header, b.payload, std::move(done), sync);
+  base::Result<model::LogPoint> take(const model::Block& b, QuorumLogs::Taken done = nullptr, Sync sync = Sync::now) {
+    return engine->quorum_logs().take(b.header.partition, b.header, b.payload, std::move(done), sync);
   }
-  base::Status commit(uint64_t lsn, uint8_t p = 1) { return engine->commit(partition(p), {lsn}); }
+  base::Status commit(uint64_t lsn, uint8_t p = 1) { return engine->quorum_logs().commit(partition(p), {lsn}); }
   base::Status seal(uint64_t promised, uint8_t p = 1) {
-    return wait([&](auto done) { return engine->seal(partition(p), {promised}, done); });
+    return wait([&](auto done) { return engine->quorum_logs().seal(partition(p), {promised}, done); });
   }
   base::Status truncate(const model::LogPoint& keep, uint8_t p = 1) {
-    return wait([&](auto done) { return engine->truncate(partition(p), keep, done); });
+    return wait([&](auto done) { return engine->quorum_logs().truncate(partition(p), keep, done); });
   }
   base::Result<Blocks> read_log(uint64_t from, size_t bytes = size_t{1} << 30, uint8_t p = 1) {
-    auto blocks = engine->read_log(partition(p), {from}, bytes);
+    auto blocks = engine->log_reader().read_log(partition(p), {from}, bytes);
     if (!blocks && blocks.error().code == base::Code::unavailable) {  // looked up in the background
       run();
-      blocks = engine->read_log(partition(p), {from}, bytes);
+      blocks = engine->log_reader().read_log(partition(p), {from}, bytes);
     }
     return blocks;
   }

@@ -1,4 +1,6 @@
 // A log with a gap, and its blocks from a log that is whole (R16).
+#include "cmd/partd/engine/log/log_reader.h"
+#include "cmd/partd/engine/log/quorum_logs.h"
 #include "test/unit/partd/engine/quorum_fixture.h"
 
 namespace cantle::store {
@@ -41,12 +43,13 @@ struct Mended {
     here.disk.crash();
   }
   void flip(int block, uint64_t where) { here.disk.flip(kSegment, at[static_cast<size_t>(block - 1)] + where); }
-  std::optional<LogGap> gap() { return here.engine->gap(partition(1)); }
+  std::optional<LogGap> gap() { return here.engine->quorum_logs().gap(partition(1)); }
   base::Status mend() {
-    auto blocks = there.engine->read_gap(partition(1), *gap());
+    auto blocks = there.engine->log_reader().read_gap(partition(1), *gap());
     if (!blocks) return base::fail(blocks.error());
     std::optional<base::Status> done;
-    TRY(here.engine->mend(partition(1), *gap(), std::move(*blocks), [&](base::Status s) { done = std::move(s); }));
+    TRY(here.engine->quorum_logs().mend(partition(1), *gap(), std::move(*blocks),
+                                        [&](base::Status s) { done = std::move(s); }));
     EXPECT_FALSE(done);
     EXPECT_TRUE(here.log().hole);  // it is not durable yet
     here.run();
@@ -134,7 +137,7 @@ TEST(QuorumMend, what_was_mended_and_is_not_committed_is_given_to_others) {
       uint64_t next = from;
       while (next <= 6) {
         std::optional<base::Status> done;
-        m.here.engine->stream_log(
+        m.here.engine->log_reader().stream_log(
             partition(1), {next}, size_t{1} << 20,
             [&](const model::BlockHeader& h, std::string_view all) {
               EXPECT_EQ(h.first.value, next);
@@ -229,9 +232,9 @@ TEST(QuorumMend, nothing_else_comes_in_the_place_of_what_is_missing) {
   m.flip(5, kFrameAndHeader + 10);
   ASSERT_TRUE(m.here.open());
   const auto gap = *m.gap();
-  const auto good = m.there.engine->read_gap(partition(1), gap).value();
+  const auto good = m.there.engine->log_reader().read_gap(partition(1), gap).value();
   const auto refused = [&](const LogGap& of, Blocks blocks) {
-    const auto s = m.here.engine->mend(partition(1), of, std::move(blocks), nullptr);
+    const auto s = m.here.engine->quorum_logs().mend(partition(1), of, std::move(blocks), nullptr);
     EXPECT_TRUE(m.here.log().hole);
     return s ? Code{} : s.error().code;
   };
@@ -242,15 +245,17 @@ TEST(QuorumMend, nothing_else_comes_in_the_place_of_what_is_missing) {
   EXPECT_EQ(refused(gap, bad), Code::malformed);
   EXPECT_EQ(refused({m.ends[2], m.ends[4]}, good), Code::conflict);
   // Nor does a log give what it has not.
-  EXPECT_EQ(m.there.engine->read_gap(partition(1), {m.ends[3], {{2}, {5}, 12345}}).error().code, Code::not_found);
-  EXPECT_EQ(m.there.engine->read_gap(partition(1), {m.ends[5], {{2}, {7}, 12345}}).error().code, Code::not_found);
-  EXPECT_EQ(m.here.engine->read_gap(partition(1), gap).error().code, Code::corrupt);
+  EXPECT_EQ(m.there.engine->log_reader().read_gap(partition(1), {m.ends[3], {{2}, {5}, 12345}}).error().code,
+            Code::not_found);
+  EXPECT_EQ(m.there.engine->log_reader().read_gap(partition(1), {m.ends[5], {{2}, {7}, 12345}}).error().code,
+            Code::not_found);
+  EXPECT_EQ(m.here.engine->log_reader().read_gap(partition(1), gap).error().code, Code::corrupt);
   // Asked for twice it is there twice, and counts once.
-  ASSERT_TRUE(m.here.engine->mend(partition(1), gap, good, nullptr));
-  ASSERT_TRUE(m.here.engine->mend(partition(1), gap, good, nullptr));
+  ASSERT_TRUE(m.here.engine->quorum_logs().mend(partition(1), gap, good, nullptr));
+  ASSERT_TRUE(m.here.engine->quorum_logs().mend(partition(1), gap, good, nullptr));
   m.here.run();
   EXPECT_FALSE(m.here.log().hole);
-  EXPECT_EQ(m.here.engine->mend(partition(1), gap, good, nullptr).error().code, Code::conflict);
+  EXPECT_EQ(m.here.engine->quorum_logs().mend(partition(1), gap, good, nullptr).error().code, Code::conflict);
   EXPECT_EQ(m.here.read_log(4)->size(), 3U);
 }
 
@@ -264,7 +269,8 @@ TEST(QuorumMend, a_cut_that_was_damaged_is_one_again) {
   ASSERT_TRUE(here.build(1, "k", "v"));
   here.run();
   const auto at = here.engine->status().head.offset;
-  ASSERT_TRUE(here.engine->build(partition(1), {model::BlockKind::cut, {1}, {}}, model::cut_payload(attempt), nullptr));
+  ASSERT_TRUE(here.engine->quorum_logs().build(partition(1), {model::BlockKind::cut, {1}, {}},
+                                               model::cut_payload(attempt), nullptr));
   here.run();
   for (uint64_t lsn : {1, 2}) ASSERT_TRUE(there.take(here.read_log(lsn).value().at(0)));
   there.run();
@@ -272,9 +278,10 @@ TEST(QuorumMend, a_cut_that_was_damaged_is_one_again) {
   here.kill();
   here.disk.flip(kSegment, at + kFrameAndHeader + 3);
   ASSERT_TRUE(here.open());
-  const auto gap = here.engine->gap(partition(1));
+  const auto gap = here.engine->quorum_logs().gap(partition(1));
   ASSERT_TRUE(gap);
-  ASSERT_TRUE(here.engine->mend(partition(1), *gap, there.engine->read_gap(partition(1), *gap).value(), nullptr));
+  ASSERT_TRUE(here.engine->quorum_logs().mend(
+      partition(1), *gap, there.engine->log_reader().read_gap(partition(1), *gap).value(), nullptr));
   here.run();
   ASSERT_EQ(here.log().cuts.size(), 1U);
   EXPECT_EQ(here.log().cuts[0].attempt, attempt);

@@ -1,6 +1,14 @@
 // Two neighbours of a quorum table merged at their cuts.
 #include <gtest/gtest.h>
 
+#include "cmd/partd/engine/index/readers.h"
+#include "cmd/partd/engine/log/log_reader.h"
+#include "cmd/partd/engine/log/quorum_logs.h"
+#include "cmd/partd/engine/replicas.h"
+#include "cmd/partd/engine/reshaper.h"
+#include "cmd/partd/engine/snapshot_installer.h"
+#include "cmd/partd/engine/snapshots.h"
+#include "cmd/partd/engine/tenures.h"
 #include "lib/common/model/cut.h"
 #include "lib/store/index/direct_reader.h"
 #include "lib/store/index/merge.h"
@@ -40,8 +48,9 @@ class MergedStore : public QuorumStore {
   }
   void write_as(uint64_t number, const std::string& key, uint8_t p, uint64_t client = kClient) {
     const auto epoch = log(p).end.epoch;
-    ASSERT_TRUE(engine->build(partition(p), {model::BlockKind::data, epoch, log(p).commit},
-                              quorum_payload(epoch, log(p).end.lsn.next(), {{key, "v"}}, {client, number}), nullptr));
+    ASSERT_TRUE(engine->quorum_logs().build(
+        partition(p), {model::BlockKind::data, epoch, log(p).commit},
+        quorum_payload(epoch, log(p).end.lsn.next(), {{key, "v"}}, {client, number}), nullptr));
     run();
     ASSERT_TRUE(commit(log(p).end.lsn.value, p));
   }
@@ -53,8 +62,8 @@ class MergedStore : public QuorumStore {
     }
   }
   LogPoint cut(uint8_t p, bool committed = true) {
-    EXPECT_TRUE(engine->build(partition(p), {model::BlockKind::cut, log(p).end.epoch, log(p).commit},
-                              std::string(16, 'a'), nullptr));
+    EXPECT_TRUE(engine->quorum_logs().build(partition(p), {model::BlockKind::cut, log(p).end.epoch, log(p).commit},
+                                            std::string(16, 'a'), nullptr));
     run();
     if (committed) {
       EXPECT_TRUE(commit(log(p).end.lsn.value, p));
@@ -66,11 +75,11 @@ class MergedStore : public QuorumStore {
         partition(1), low, partition(2), high, id_of<model::AttemptId>(attempt), {partition(3), {3}, assignment(3)}};
   }
   base::Result<LogPoint> merge_in_the_end(const MergeSpec& what) {
-    auto got = engine->merge_at(what, nullptr);
+    auto got = engine->reshaper().merge_at(what, nullptr);
     for (int i = 0; i < 20 && !got && got.error().code == Code::unavailable; i++) {
       EXPECT_GT(got.error().retry_after_ms, 0U);
       run();
-      got = engine->merge_at(what, nullptr);
+      got = engine->reshaper().merge_at(what, nullptr);
     }
     run();
     return got;
@@ -84,9 +93,9 @@ class MergedStore : public QuorumStore {
   // As the split of a parent that is led in `epoch`.
   void divide(uint8_t parent, const std::string& point, uint8_t low, uint8_t high) {
     const auto at = cut(parent);
-    ASSERT_TRUE(engine->divide_at(partition(parent), at, id_of<model::AttemptId>(static_cast<uint8_t>(parent + 100)),
-                                  point, {partition(low), {low}, assignment(low)},
-                                  {partition(high), {high}, assignment(high)}, nullptr));
+    ASSERT_TRUE(engine->reshaper().divide_at(
+        partition(parent), at, id_of<model::AttemptId>(static_cast<uint8_t>(parent + 100)), point,
+        {partition(low), {low}, assignment(low)}, {partition(high), {high}, assignment(high)}, nullptr));
     run();
   }
   std::optional<TenureRow> row(uint8_t p) {
@@ -130,13 +139,13 @@ TEST(QuorumMerge, the_target_begins_behind_both_cuts_and_is_read_and_written_at_
   ASSERT_TRUE(s.seal(9, 1));
   const auto low = s.cut(1), high = s.cut(2);
   ASSERT_LT(low.lsn, high.lsn);
-  const auto start = s.engine->merge_at(s.spec(low, high), nullptr);
+  const auto start = s.engine->reshaper().merge_at(s.spec(low, high), nullptr);
   ASSERT_TRUE(start) << base::to_string(start.error());
   EXPECT_EQ(*start, model::merged_point(low, high));
   EXPECT_EQ(start->lsn, high.lsn);
   EXPECT_EQ(start->epoch, high.epoch);
   EXPECT_NE(*start, model::merged_point(high, low));
-  EXPECT_FALSE(s.engine->quorum_log(partition(1)) || s.engine->quorum_log(partition(2)));
+  EXPECT_FALSE(s.engine->quorum_logs().state(partition(1)) || s.engine->quorum_logs().state(partition(2)));
   const auto log = s.log(3);
   EXPECT_EQ(log.end, *start);
   EXPECT_EQ(log.durable, *start);
@@ -147,7 +156,7 @@ TEST(QuorumMerge, the_target_begins_behind_both_cuts_and_is_read_and_written_at_
   EXPECT_EQ(log.promised.value, 0U) << "nobody promised anything about the target";
   EXPECT_EQ(log.highest, start->epoch);
   EXPECT_TRUE(log.whole);
-  const auto tenure = s.engine->find(partition(3));
+  const auto tenure = s.engine->replicas().find(partition(3));
   EXPECT_EQ(tenure->log_start, *start);
   EXPECT_TRUE(tenure->interval.begin.empty() && tenure->interval.end.empty());
   EXPECT_EQ(s.all(3), (Rows{{"a", "1"}, {"z", "4"}}));
@@ -158,7 +167,7 @@ TEST(QuorumMerge, the_target_begins_behind_both_cuts_and_is_read_and_written_at_
   s.write("z", "new", 3);
   EXPECT_EQ(s.all(3), (Rows{{"a", "1"}, {"b", "2"}, {"z", "new"}}));
   EXPECT_EQ(s.read_log(start->lsn.value + 1, 1 << 20, 3)->front().header.prev_crc, start->crc);
-  EXPECT_EQ(s.engine->point_at(partition(3), start->lsn), *start);
+  EXPECT_EQ(s.engine->log_reader().point_at(partition(3), start->lsn), *start);
   EXPECT_FALSE(s.read_log(start->lsn.value, 1 << 20, 3)) << "what lies before is another log's";
   EXPECT_FALSE(s.take(block_after(low, 1, 7, low.lsn.value, {})));
   EXPECT_FALSE(s.take(block_after(high, 2, 7, high.lsn.value, {})));
@@ -171,7 +180,7 @@ TEST(QuorumMerge, is_found_again_by_every_start) {
     s.write("a", "1", 1);
     s.write("z", "2", 2);
     const auto low = s.cut(1), high = s.cut(2);
-    ASSERT_TRUE(s.engine->merge_at(s.spec(low, high), nullptr));
+    ASSERT_TRUE(s.engine->reshaper().merge_at(s.spec(low, high), nullptr));
     s.run();
     s.lead(7, 3);
     s.write("b", "3", 3);
@@ -189,8 +198,8 @@ TEST(QuorumMerge, is_found_again_by_every_start) {
       EXPECT_EQ(s.log(3).log_time_ms, before.log_time_ms);
       EXPECT_TRUE(s.log(3).whole);
       EXPECT_EQ(s.all(3), (Rows{{"a", "1"}, {"b", "3"}, {"y", "4"}, {"z", "2"}}));
-      EXPECT_FALSE(s.engine->quorum_log(partition(1)) || s.engine->quorum_log(partition(2)));
-      EXPECT_EQ(s.engine->merge_at(s.spec(low, high), nullptr).value(), model::merged_point(low, high))
+      EXPECT_FALSE(s.engine->quorum_logs().state(partition(1)) || s.engine->quorum_logs().state(partition(2)));
+      EXPECT_EQ(s.engine->reshaper().merge_at(s.spec(low, high), nullptr).value(), model::merged_point(low, high))
           << "once more, and nothing happens";
       s.run();
       s.pass(std::chrono::seconds(2));
@@ -203,16 +212,17 @@ TEST(QuorumMerge, what_is_not_visible_yet_of_either_is_waited_for) {
   s.write("a", "1", 1);
   ASSERT_TRUE(s.build(4, "z", "2", nullptr, 2));
   const auto low = s.cut(1);
-  ASSERT_TRUE(
-      s.engine->build(partition(2), {model::BlockKind::cut, {4}, s.log(2).commit}, std::string(16, 'x'), nullptr));
+  ASSERT_TRUE(s.engine->quorum_logs().build(partition(2), {model::BlockKind::cut, {4}, s.log(2).commit},
+                                            std::string(16, 'x'), nullptr));
   const auto high = s.log(2).end;
   bool durable = false;
   const auto told = [&](const base::Status& d) { durable = d.has_value(); };
-  EXPECT_EQ(s.engine->merge_at(s.spec(low, high), told).error().code, Code::unavailable) << "it is not on the disk";
-  EXPECT_TRUE(s.engine->quorum_log(partition(1)).has_value()) << "both or none";
+  EXPECT_EQ(s.engine->reshaper().merge_at(s.spec(low, high), told).error().code, Code::unavailable)
+      << "it is not on the disk";
+  EXPECT_TRUE(s.engine->quorum_logs().state(partition(1)).has_value()) << "both or none";
   s.run();
   EXPECT_EQ(s.log(2).commit, high.lsn) << "that it is committed was said";
-  ASSERT_TRUE(s.engine->merge_at(s.spec(low, high), told));
+  ASSERT_TRUE(s.engine->reshaper().merge_at(s.spec(low, high), told));
   EXPECT_FALSE(durable);
   s.run();
   EXPECT_TRUE(durable);
@@ -236,7 +246,7 @@ TEST(QuorumMerge, what_stands_behind_the_cuts_is_not_the_targets_nor_is_its_time
     s.run();
     if (applied) {
       s.settle();
-      ASSERT_GT(s.engine->applied(partition(1))->lsn, low.lsn);
+      ASSERT_GT(s.engine->replicas().applied(partition(1))->lsn, low.lsn);
     }
     const auto start = s.merge_in_the_end(s.spec(low, high));
     ASSERT_TRUE(start) << base::to_string(start.error());
@@ -257,7 +267,7 @@ TEST(QuorumMerge, is_refused_where_it_would_lose_or_repeat_something) {
   auto other = low;
   other.crc++;
   const auto code = [&](const MergeSpec& what) {  // of the error
-    const auto got = s.engine->merge_at(what, nullptr);
+    const auto got = s.engine->reshaper().merge_at(what, nullptr);
     return got ? std::optional<Code>() : got.error().code;
   };
   EXPECT_EQ(code(s.spec(other, high)), Code::not_found);
@@ -271,14 +281,14 @@ TEST(QuorumMerge, is_refused_where_it_would_lose_or_repeat_something) {
   auto nowhere = s.spec(low, high);
   nowhere.target.assignment = {};
   EXPECT_EQ(code(nowhere), Code::invalid);
-  EXPECT_EQ(
-      s.engine->merge_ends(partition(1), partition(2), id_of<model::AttemptId>(9), s.spec(low, high).target, nullptr)
-          .error()
-          .code,
-      Code::invalid);
+  EXPECT_EQ(s.engine->reshaper()
+                .merge_ends(partition(1), partition(2), id_of<model::AttemptId>(9), s.spec(low, high).target, nullptr)
+                .error()
+                .code,
+            Code::invalid);
   ASSERT_TRUE(s.create_quorum(3, 4));
   EXPECT_EQ(code(s.spec(low, high)), Code::exists);
-  ASSERT_TRUE(s.wait([&](auto done) { return s.engine->set_aside(tenure(3, 4), true, done); }));
+  ASSERT_TRUE(s.wait([&](auto done) { return s.engine->tenures().set_aside(tenure(3, 4), true, done); }));
   ASSERT_EQ(code(s.spec(low, high)), std::nullopt);
   EXPECT_EQ(code(s.spec(low, high, 8)), Code::conflict);
   EXPECT_EQ(code(s.spec(other, high)), Code::conflict);
@@ -356,12 +366,12 @@ TEST(QuorumMerge, nothing_of_either_expires_too_early_or_too_late) {
 // A copy that lacks series says so until what it lacks is old, by its own time, not by that of its neighbour.
 TEST(QuorumMerge, a_copy_without_its_series_leaves_a_target_that_knows_it) {
   MergedStore s;
-  Engine::Chunk chunk;
+  Tenures::Chunk chunk;
   chunk.snapshot = 5;
   chunk.last = true;
   wire::append_record(chunk.records, {model::Op::put, "b", "filled", model::quorum_version({1}, {1}), 0, 0, 0});
   chunk.through_key = "b";
-  ASSERT_TRUE(s.wait([&](auto done) { return s.engine->ingest(tenure(1, 1), chunk, done); }));
+  ASSERT_TRUE(s.wait([&](auto done) { return s.engine->tenures().ingest(tenure(1, 1), chunk, done); }));
   EXPECT_FALSE(s.series(kClient, 1).whole);
   s.age(300 * kMinute, 2, "z");
   EXPECT_TRUE(s.series(kClient, 2).whole);
@@ -394,8 +404,8 @@ TEST(QuorumMerge, no_record_moves_and_what_was_one_extent_is_one_again) {
   ASSERT_EQ(merged->parts.size(), 2U);
   EXPECT_EQ(merged->parts[0].interval, (model::Interval{"", "m"}));
   EXPECT_EQ(merged->parts[1].interval, (model::Interval{"m", ""}));
-  EXPECT_TRUE(s.engine->size(partition(3)).exact);
-  EXPECT_EQ(s.engine->size(partition(3)).records, 100U);
+  EXPECT_TRUE(s.engine->readers().size(partition(3)).exact);
+  EXPECT_EQ(s.engine->readers().size(partition(3)).records, 100U);
   // Split in the first extent, and merged again: the parts of that one are one part again.
   const auto rows = s.all(3);
   s.divide(3, "a3", 4, 5);
@@ -407,7 +417,7 @@ TEST(QuorumMerge, no_record_moves_and_what_was_one_extent_is_one_again) {
   s.lead(9, 5);
   s.write("a10", "again", 4);
   const auto low_cut = s.cut(4), high_cut = s.cut(5);
-  ASSERT_TRUE(s.engine->merge_at(
+  ASSERT_TRUE(s.engine->reshaper().merge_at(
       {partition(4), low_cut, partition(5), high_cut, id_of<model::AttemptId>(50), {partition(6), {6}, assignment(6)}},
       nullptr));
   s.run();
@@ -420,11 +430,11 @@ TEST(QuorumMerge, no_record_moves_and_what_was_one_extent_is_one_again) {
     want["a10"] = "again";
     EXPECT_EQ(s.all(6), want);
     EXPECT_EQ(s.hash(6).hash.record_count, 100U);
-    EXPECT_TRUE(s.engine->size(partition(6)).exact);
+    EXPECT_TRUE(s.engine->readers().size(partition(6)).exact);
     s.lose_power();
   }
   // Dropped, all of it goes.
-  ASSERT_TRUE(s.wait([&](auto done) { return s.engine->drop(tenure(6, 6), done); }));
+  ASSERT_TRUE(s.wait([&](auto done) { return s.engine->tenures().drop(tenure(6, 6), done); }));
   s.pass(std::chrono::hours(25));
   s.settle();
   auto reader = s.engine->index().reader();
@@ -448,7 +458,7 @@ TEST(QuorumMerge, scans_and_direct_readers_go_over_both_extents) {
     range.reverse = reverse;
     range.records_max = 2;
     for (bool more = true; more;) {
-      const auto end = s.engine->scan(partition(3), range, [&](std::string_view key, const Found&) {
+      const auto end = s.engine->readers().scan(partition(3), range, [&](std::string_view key, const Found&) {
         got += key;
         return true;
       });
@@ -490,13 +500,13 @@ TEST(QuorumMerge, a_snapshot_of_it_brings_the_records_and_the_series_of_both) {
   ASSERT_TRUE(to.create_quorum(3, 9));
   for (model::SnapshotPlace place; !place.all;) {
     base::Result<model::QuorumSnapshotPart> got = base::fail(Code::cancelled, "no answer");
-    from.engine->read_snapshot(partition(3), place, 300, [&](auto p) { got = std::move(p); });
+    from.engine->snapshots().read_snapshot(partition(3), place, 300, [&](auto p) { got = std::move(p); });
     from.run();
     ASSERT_TRUE(got) << base::to_string(got.error());
-    ASSERT_TRUE(to.wait([&](auto done) { return to.engine->refill(partition(3), *got, done); }));
+    ASSERT_TRUE(to.wait([&](auto done) { return to.engine->installer().refill(partition(3), *got, done); }));
     place = got->place;
   }
-  ASSERT_TRUE(to.wait([&](auto done) { return to.engine->install(partition(3), done); }));
+  ASSERT_TRUE(to.wait([&](auto done) { return to.engine->installer().install(partition(3), done); }));
   for (int life = 0; life < 2; life++) {
     EXPECT_EQ(to.log(3).end, from.log(3).end);
     EXPECT_EQ(to.log(3).epochs, from.log(3).epochs);
@@ -518,11 +528,11 @@ TEST(QuorumMerge, the_new_copy_of_one_that_was_being_filled_anew_is_freed) {
   from.write("b", "other", 1);
   from.settle();
   base::Result<model::QuorumSnapshotPart> got = base::fail(Code::cancelled, "no answer");
-  from.engine->read_snapshot(partition(1), {}, 300, [&](auto p) { got = std::move(p); });
+  from.engine->snapshots().read_snapshot(partition(1), {}, 300, [&](auto p) { got = std::move(p); });
   from.run();
   ASSERT_TRUE(got);
   s.write("a", "1", 1);
-  ASSERT_TRUE(s.wait([&](auto done) { return s.engine->refill(partition(1), *got, done); }));
+  ASSERT_TRUE(s.wait([&](auto done) { return s.engine->installer().refill(partition(1), *got, done); }));
   s.merge();
   s.settle();
   EXPECT_EQ(s.all(3), (Rows{{"a", "1"}}));
@@ -535,7 +545,7 @@ TEST(QuorumMerge, the_target_of_a_lost_index_knows_that_it_is_not_whole) {
   MergedStore s;
   s.write("a", "1", 1);
   const auto low = s.cut(1), high = s.cut(2);
-  ASSERT_TRUE(s.engine->merge_at(s.spec(low, high), nullptr));
+  ASSERT_TRUE(s.engine->reshaper().merge_at(s.spec(low, high), nullptr));
   s.run();
   s.lead(7, 3);
   ASSERT_TRUE(s.seal(9, 3));
@@ -568,7 +578,7 @@ TEST(QuorumMerge, a_doubt_goes_through_a_split_and_a_merge_that_are_not_applied_
   s.divide(1, "g", 4, 5);
   s.lead(6, 5);
   const auto low = s.cut(5), high = s.cut(2);
-  ASSERT_TRUE(s.engine->merge_at(
+  ASSERT_TRUE(s.engine->reshaper().merge_at(
       {partition(5), low, partition(2), high, id_of<model::AttemptId>(50), {partition(3), {3}, assignment(3)}},
       nullptr));
   s.run();
@@ -576,13 +586,13 @@ TEST(QuorumMerge, a_doubt_goes_through_a_split_and_a_merge_that_are_not_applied_
   s.disk.flip(segment_path(damaged.segment), damaged.offset + kFrameAndHeader + 3);
   ASSERT_TRUE(s.open());
   ASSERT_FALSE(s.engine->report().damaged.empty());
-  EXPECT_FALSE(s.engine->find(partition(3))->whole);
+  EXPECT_FALSE(s.engine->replicas().find(partition(3))->whole);
   EXPECT_TRUE(s.log(3).hole) << "what the target lacks, no other replica can mend block by block";
   s.gate.open();
   s.settle();
   EXPECT_FALSE(s.row(3)->whole);
   s.lose_power();
-  EXPECT_FALSE(s.engine->find(partition(3))->whole);
+  EXPECT_FALSE(s.engine->replicas().find(partition(3))->whole);
   EXPECT_TRUE(s.log(3).hole);
 }
 
@@ -625,7 +635,7 @@ TEST(QuorumMerge, a_note_that_no_merge_writes_is_refused_by_recovery) {
     const auto opened = s.open();
     if (*what == '\0') {
       ASSERT_TRUE(opened) << base::to_string(opened.error());
-      EXPECT_TRUE(s.engine->find(partition(3)));
+      EXPECT_TRUE(s.engine->replicas().find(partition(3)));
     } else {
       ASSERT_FALSE(opened);
       EXPECT_EQ(opened.error().code, Code::corrupt);

@@ -8,6 +8,12 @@
 
 #include <optional>
 
+#include "cmd/partd/engine/index/readers.h"
+#include "cmd/partd/engine/log/deduplication.h"
+#include "cmd/partd/engine/log/log_reader.h"
+#include "cmd/partd/engine/log/quorum_logs.h"
+#include "cmd/partd/engine/replicas.h"
+#include "cmd/partd/engine/reshaper.h"
 #include "test/unit/partd/engine/quorum_fixture.h"
 
 namespace cantle::store {
@@ -346,15 +352,16 @@ class Model : public QuorumStore {
       const bool begin = state.log.empty() || random_.chance(0.1);
       if (begin && state.end() != LogPoint{}) epoch = ++epochs_;
       epochs_ = std::max(epochs_, epoch);
-      const auto known = std::min<uint64_t>(engine->quorum_log(partition(p))->commit.value, state.end().lsn.value);
+      const auto known =
+          std::min<uint64_t>(engine->quorum_logs().state(partition(p))->commit.value, state.end().lsn.value);
       block = block_after(state.end(), p, epoch, known, begin ? decltype(some_records(p)){} : some_records(p),
                           somebody(p), random_.below(60001));
     }
     Op op{Op::What::block, p, block, 0, {}, {}};
     const auto done = told(op);
     if (by_leader) {
-      const auto built = engine->build(partition(p), {block.header.kind, block.header.epoch, block.header.commit},
-                                       block.payload, done);
+      const auto built = engine->quorum_logs().build(
+          partition(p), {block.header.kind, block.header.epoch, block.header.commit}, block.payload, done);
       if (!built) return refused(built.error());
       op.block.header = *built;
     } else {
@@ -400,10 +407,10 @@ class Model : public QuorumStore {
     return {client, number, random_.chance(0.5) ? model::ResultKind::length : model::ResultKind::place};
   }
   void check_series(uint8_t p) {
-    const auto log = *engine->quorum_log(partition(p));
+    const auto log = *engine->quorum_logs().state(partition(p));
     for (uint64_t client = 1; client <= kClients; client++) {
       auto want = series_of(now(p), truth(p), client, log.visible.value);
-      auto got = engine->series(partition(p), client);
+      auto got = engine->deduplication().series(partition(p), client);
       ASSERT_TRUE(got) << base::to_string(got.error());
       got->window.expire(got->now_ms);
       ASSERT_EQ(got->now_ms, want.now_ms) << "visible " << log.visible.value;
@@ -417,7 +424,7 @@ class Model : public QuorumStore {
         merged_series += entry.outcome.lsn <= now(p).start.lsn ? 1 : 0;
       }
     }
-    ASSERT_EQ(engine->series(partition(p), 99)->window, model::SeriesWindow{});
+    ASSERT_EQ(engine->deduplication().series(partition(p), 99)->window, model::SeriesWindow{});
   }
 
   void refused(const base::Error& e) {
@@ -436,7 +443,7 @@ class Model : public QuorumStore {
   }
 
   // A callback for the op that is about to be appended.
-  Engine::Taken told(const Op& op) {
+  QuorumLogs::Taken told(const Op& op) {
     return [this, n = ops_.size(), p = op.p, life = restarts](const base::Result<LogPoint>& point) {
       ASSERT_EQ(life, restarts);
       ASSERT_GE(n, acked_) << "out of order";
@@ -454,7 +461,7 @@ class Model : public QuorumStore {
       ASSERT_TRUE(was_cut);
     };
   }
-  Engine::Done told_status() {
+  Done told_status() {
     return [this, n = ops_.size()](const base::Status& s) {
       ASSERT_TRUE(s);
       acked_ = std::max(acked_, n + 1);
@@ -472,7 +479,7 @@ class Model : public QuorumStore {
         return;
       }
       EXPECT_EQ(*r, point);
-      EXPECT_GE(engine->quorum_log(partition(p))->durable.lsn, point.lsn);
+      EXPECT_GE(engine->quorum_logs().state(partition(p))->durable.lsn, point.lsn);
     });
     if (taken) return;
     ASSERT_TRUE(taken.error().code == Code::unavailable || taken.error().code == Code::overloaded ||
@@ -515,23 +522,23 @@ class Model : public QuorumStore {
     const auto committed = truth_end(p);
     if (point.lsn.value < committed) {
       // The engine knows of as much as it was told.
-      if (point.lsn.value >= engine->quorum_log(partition(p))->commit.value) return;
-      const auto cut = engine->truncate(partition(p), point, nullptr);
+      if (point.lsn.value >= engine->quorum_logs().state(partition(p))->commit.value) return;
+      const auto cut = engine->quorum_logs().truncate(partition(p), point, nullptr);
       ASSERT_FALSE(cut);
       ASSERT_EQ(cut.error().code, Code::faulted);
       return;
     }
     auto wrong_point = point;
     wrong_point.crc++;
-    ASSERT_TRUE(keep == 0 || !engine->truncate(partition(p), wrong_point, nullptr));
+    ASSERT_TRUE(keep == 0 || !engine->quorum_logs().truncate(partition(p), wrong_point, nullptr));
     const bool nothing = point == state.end();  // says only of this log that it is durable
-    const auto done = nothing ? Engine::Done([this, p, point](const base::Status& s) {
+    const auto done = nothing ? Done([this, p, point](const base::Status& s) {
       ASSERT_TRUE(s);
-      const auto log = *engine->quorum_log(partition(p));
+      const auto log = *engine->quorum_logs().state(partition(p));
       ASSERT_TRUE(log.end != point || log.durable == point);  // unless it was cut again
     })
                               : told_status();
-    const auto cut = engine->truncate(partition(p), point, done);
+    const auto cut = engine->quorum_logs().truncate(partition(p), point, done);
     if (!cut) return refused(cut.error());
     if (nothing) return;
     append({Op::What::cut, p, {}, 0, point, {}});
@@ -540,8 +547,9 @@ class Model : public QuorumStore {
   // A block without records, as what its leader builds to begin an epoch or to cut.
   bool add_mark(uint8_t p, model::BlockKind kind, uint64_t epoch) {
     Op op{Op::What::block, p, {}, 0, {}, {}};
-    const auto built = engine->build(partition(p), {kind, {epoch}, engine->quorum_log(partition(p))->commit},
-                                     std::string(16, 'a'), told(op));
+    const auto built =
+        engine->quorum_logs().build(partition(p), {kind, {epoch}, engine->quorum_logs().state(partition(p))->commit},
+                                    std::string(16, 'a'), told(op));
     if (!built) {
       refused(built.error());
       return false;
@@ -566,8 +574,9 @@ class Model : public QuorumStore {
       const auto child = [](uint8_t c) {
         return ChildSpec{c == 0 ? partition(250) : partition(c), {c}, c == 0 ? model::AssignmentId{} : assignment(c)};
       };
-      const auto divided = engine->divide_at(partition(p), division.at, id_of<model::AttemptId>(next_child_),
-                                             division.point, child(division.low), child(division.high), told_status());
+      const auto divided =
+          engine->reshaper().divide_at(partition(p), division.at, id_of<model::AttemptId>(next_child_), division.point,
+                                       child(division.low), child(division.high), told_status());
       if (divided) {
         ASSERT_EQ(*divided, division.at);
         append({Op::What::divide, p, {}, 0, {}, division});
@@ -579,7 +588,7 @@ class Model : public QuorumStore {
         return;
       }
       // What stood behind was cut off.
-      if (const auto end = engine->quorum_log(partition(p))->end; end != now(p).end())
+      if (const auto end = engine->quorum_logs().state(partition(p))->end; end != now(p).end())
         append({Op::What::cut, p, {}, 0, end, {}});
       const auto code = divided.error().code;
       ASSERT_TRUE(code == Code::unavailable || code == Code::faulted) << base::to_string(divided.error());
@@ -641,13 +650,13 @@ class Model : public QuorumStore {
     m.high_cut = *high_cut;
     m.past = past_of(m);
     for (int tries = 0; tries < 200 && fatal.empty() && !testing::Test::HasFatalFailure(); tries++) {
-      const auto merged = engine->merge_at({partition(m.low),
-                                            m.low_cut,
-                                            partition(m.high),
-                                            m.high_cut,
-                                            id_of<model::AttemptId>(m.target),
-                                            {partition(m.target), {m.target}, assignment(m.target)}},
-                                           told_status());
+      const auto merged = engine->reshaper().merge_at({partition(m.low),
+                                                       m.low_cut,
+                                                       partition(m.high),
+                                                       m.high_cut,
+                                                       id_of<model::AttemptId>(m.target),
+                                                       {partition(m.target), {m.target}, assignment(m.target)}},
+                                                      told_status());
       if (merged) {
         ASSERT_EQ(*merged, model::merged_point(m.low_cut, m.high_cut));
         append({Op::What::merge, p, {}, 0, {}, {}, m});
@@ -657,7 +666,7 @@ class Model : public QuorumStore {
         return;
       }
       for (const auto q : {m.low, m.high})  // what stood behind was cut off
-        if (const auto end = engine->quorum_log(partition(q))->end; end != now(q).end())
+        if (const auto end = engine->quorum_logs().state(partition(q))->end; end != now(q).end())
           append({Op::What::cut, q, {}, 0, end, {}});
       const auto code = merged.error().code;
       ASSERT_TRUE(code == Code::unavailable || !fatal.empty()) << base::to_string(merged.error());
@@ -670,7 +679,7 @@ class Model : public QuorumStore {
 
   void promise(uint8_t p, uint64_t epoch) {
     const auto done = told_status();
-    const auto sealed = engine->seal(partition(p), {epoch}, epoch > now(p).promised ? done : nullptr);
+    const auto sealed = engine->quorum_logs().seal(partition(p), {epoch}, epoch > now(p).promised ? done : nullptr);
     if (!sealed) return refused(sealed.error());
     if (epoch > now(p).promised) append({Op::What::seal, p, {}, epoch, {}, {}});
   }
@@ -694,9 +703,9 @@ class Model : public QuorumStore {
   }
 
   void restart(bool power) {
-    const auto seen = [this](uint8_t p) { return engine->quorum_log(partition(p))->visible.value; };
+    const auto seen = [this](uint8_t p) { return engine->quorum_logs().state(partition(p))->visible.value; };
     std::map<uint8_t, uint64_t> applied;
-    for (const auto p : logs()) applied[p] = engine->applied(partition(p))->lsn.value;
+    for (const auto p : logs()) applied[p] = engine->replicas().applied(partition(p))->lsn.value;
     const auto before = state_;
     kill();
     fatal.clear();
@@ -711,7 +720,7 @@ class Model : public QuorumStore {
     for (const auto p : logs()) {
       if (testing::Test::HasFatalFailure()) return;
       lost_divides += before.contains(p) ? 0 : 1;
-      const auto log = *engine->quorum_log(partition(p));
+      const auto log = *engine->quorum_logs().state(partition(p));
       ASSERT_TRUE(log.whole);
       ASSERT_EQ(log.durable, log.end);
       ASSERT_TRUE(!applied.contains(p) || seen(p) >= applied[p]);
@@ -732,7 +741,7 @@ class Model : public QuorumStore {
     while (same < std::min(blocks.size(), truth(p).size()) && blocks[same].header == truth(p)[same].header) same++;
     if (same == std::min(blocks.size(), truth(p).size())) return;
     const LogPoint keep = now(p).end_of_first(same);
-    ASSERT_TRUE(engine->truncate(partition(p), keep, told_status()));
+    ASSERT_TRUE(engine->quorum_logs().truncate(partition(p), keep, told_status()));
     append({Op::What::cut, p, {}, 0, keep, {}});
   }
 
@@ -745,13 +754,13 @@ class Model : public QuorumStore {
     std::string tried;
     const auto same = [&] {
       for (uint8_t p = 1; p <= kLastChild + 1; p++) {
-        const auto log = engine->quorum_log(partition(p));
+        const auto log = engine->quorum_logs().state(partition(p));
         const auto want = state.find(p);
         if (p == kPush) continue;
         if (log.has_value() != (want != state.end())) return false;
         if (log && (log->end != want->second.end() || log->promised.value != want->second.promised)) return false;
       }
-      return engine->log_end(partition(kPush))->lsn.value == state[kPush].pushed;
+      return engine->replicas().log_end(partition(kPush))->lsn.value == state[kPush].pushed;
     };
     for (size_t k = 0; k <= ops_.size(); k++) {
       if (k > 0) cantle::store::step(state, ops_[k - 1]);
@@ -765,8 +774,8 @@ class Model : public QuorumStore {
     }
     std::string there;
     for (uint8_t p = 1; p <= kLastChild + 1; p++)
-      if (const auto log = engine->quorum_log(partition(p))) there += says(p, log->end, log->promised.value);
-    there += " pushed " + std::to_string(engine->log_end(partition(kPush))->lsn.value);
+      if (const auto log = engine->quorum_logs().state(partition(p))) there += says(p, log->end, log->promised.value);
+    there += " pushed " + std::to_string(engine->replicas().log_end(partition(kPush))->lsn.value);
     ASSERT_FALSE(fits.empty()) << "found:" << there << tried;
     // Commits that were only told are forgotten, those in blocks are not.
     state_ = found;
@@ -780,7 +789,7 @@ class Model : public QuorumStore {
   }
 
   void check(uint8_t p) {
-    const auto log = *engine->quorum_log(partition(p));
+    const auto log = *engine->quorum_logs().state(partition(p));
     const auto& blocks = now(p).log;
     ASSERT_EQ(log.end, now(p).end());
     ASSERT_EQ(log.promised.value, now(p).promised);
@@ -790,7 +799,7 @@ class Model : public QuorumStore {
       if (epochs.empty() || epochs.back().epoch != b.header.epoch) epochs.push_back({b.header.epoch, b.header.first});
     ASSERT_EQ(log.epochs, epochs) << "partition " << int{p} << " restart " << restarts << " inherited "
                                   << now(p).inherited << " of " << now(p).log.size() << " end " << log.end.lsn.value
-                                  << " applied " << engine->applied(partition(p))->lsn.value << " visible "
+                                  << " applied " << engine->replicas().applied(partition(p))->lsn.value << " visible "
                                   << log.visible.value;
     const auto rows = rows_of(p, log.visible.value);
     const auto seen = look(p);
@@ -805,8 +814,8 @@ class Model : public QuorumStore {
     check_series(p);
     if (blocks.empty()) return;
     const uint64_t from = 1 + random_.below(blocks.back().header.last().value);
-    const auto applied = engine->applied(partition(p))->lsn;
-    auto part = engine->read_log(partition(p), {from}, 1 + random_.below(3000));
+    const auto applied = engine->replicas().applied(partition(p))->lsn;
+    auto part = engine->log_reader().read_log(partition(p), {from}, 1 + random_.below(3000));
     if (!part) {
       const auto code = part.error().code;
       ASSERT_TRUE(code == Code::unavailable || code == Code::not_found) << base::to_string(part.error());
@@ -823,9 +832,9 @@ class Model : public QuorumStore {
       at++;
     }
     const auto& any = blocks[random_.below(blocks.size())].header;
-    const auto point = engine->point_at(partition(p), any.last());
+    const auto point = engine->log_reader().point_at(partition(p), any.last());
     ASSERT_TRUE(point == point_of(any) || (!point && any.last() <= applied));
-    ASSERT_TRUE(any.records == 1 || !engine->point_at(partition(p), any.first));
+    ASSERT_TRUE(any.records == 1 || !engine->log_reader().point_at(partition(p), any.first));
   }
 
   Rows rows_of(uint8_t p, uint64_t lsn) {
@@ -847,12 +856,12 @@ class Model : public QuorumStore {
     Rows out;
     ScanRange range;
     range.records_max = 1000000;
-    auto end = engine->scan(partition(p), range, [&](std::string_view key, const Found& f) {
+    auto end = engine->readers().scan(partition(p), range, [&](std::string_view key, const Found& f) {
       out[std::string(key)] = std::string(f.value);
       return true;
     });
     EXPECT_TRUE(end.has_value());
-    EXPECT_TRUE(end && end->at == engine->quorum_log(partition(p))->visible);
+    EXPECT_TRUE(end && end->at == engine->quorum_logs().state(partition(p))->visible);
     return out;
   }
 

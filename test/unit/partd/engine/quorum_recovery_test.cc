@@ -1,6 +1,10 @@
 // Logs of quorum tables: what is kept for how long, and what recovery makes of damage and of a lost index.
 #include <gtest/gtest.h>
 
+#include "cmd/partd/engine/log/log_reader.h"
+#include "cmd/partd/engine/log/quorum_logs.h"
+#include "cmd/partd/engine/replicas.h"
+#include "cmd/partd/engine/tenures.h"
 #include "test/unit/partd/engine/quorum_fixture.h"
 
 namespace cantle::store {
@@ -82,13 +86,14 @@ TEST(QuorumKeep, whether_the_log_ends_in_the_cut_of_a_split_is_known_after_every
   ASSERT_TRUE(s.create(2, 2));
   const auto attempt = id_of<model::AttemptId>(9);
   const auto mark = [&](model::BlockKind kind) {
-    return s.engine->build(partition(1), {kind, {1}, s.log().commit}, model::cut_payload(attempt), nullptr);
+    return s.engine->quorum_logs().build(partition(1), {kind, {1}, s.log().commit}, model::cut_payload(attempt),
+                                         nullptr);
   };
   const auto open = [&] { return model::CutTable(s.log().cuts).open(); };
   ASSERT_TRUE(s.begin_epoch(1));
   ASSERT_TRUE(s.build(1, "a", "1"));
   EXPECT_FALSE(open());
-  EXPECT_FALSE(s.engine->build(partition(1), {model::BlockKind::cut, {1}, {}}, "not an id", nullptr));
+  EXPECT_FALSE(s.engine->quorum_logs().build(partition(1), {model::BlockKind::cut, {1}, {}}, "not an id", nullptr));
   ASSERT_TRUE(mark(model::BlockKind::cut));
   const auto cut = s.log().end;
   ASSERT_TRUE(mark(model::BlockKind::uncut));
@@ -140,7 +145,7 @@ TEST(QuorumKeep, blocks_from_before_the_last_start_are_found_when_they_are_asked
     s.run();
     if (i % 20 != 10) continue;
     // The last is cut, and comes again as another.
-    const auto keep = s.engine->point_at(partition(1), {s.log().end.lsn.value - 1});
+    const auto keep = s.engine->log_reader().point_at(partition(1), {s.log().end.lsn.value - 1});
     ASSERT_TRUE(keep);
     ASSERT_TRUE(s.truncate(*keep));
     ASSERT_TRUE(s.build(1, "k" + std::to_string(i), std::string(900, 'y')));
@@ -152,14 +157,15 @@ TEST(QuorumKeep, blocks_from_before_the_last_start_are_found_when_they_are_asked
   const auto before = s.read_log(1).value();
   ASSERT_EQ(before.size(), 61U);
   s.lose_power();
-  EXPECT_EQ(s.engine->read_log(partition(1), {1}, 1).error().code, Code::unavailable);  // never "not there"
-  EXPECT_EQ(s.engine->point_at(partition(1), {61}), point_of(before.back().header));
+  EXPECT_EQ(s.engine->log_reader().read_log(partition(1), {1}, 1).error().code,
+            Code::unavailable);  // never "not there"
+  EXPECT_EQ(s.engine->log_reader().point_at(partition(1), {61}), point_of(before.back().header));
   s.run();
   const auto after = s.read_log(1).value();
   ASSERT_EQ(after.size(), 61U);
   for (size_t i = 0; i < 61; i++) {
     EXPECT_EQ(after[i].header, before[i].header);
-    EXPECT_EQ(s.engine->point_at(partition(1), {i + 1}), point_of(before[i].header));
+    EXPECT_EQ(s.engine->log_reader().point_at(partition(1), {i + 1}), point_of(before[i].header));
     EXPECT_EQ(s.read_log(i + 1, 1).value().front().header, before[i].header);
   }
 }
@@ -520,16 +526,16 @@ TEST(QuorumTenure, what_an_ended_tenure_let_in_last_is_not_the_next_ones) {
     s.run();
   }
   std::optional<base::Status> dropped;
-  ASSERT_TRUE(s.engine->drop(tenure(1, 1), [&](base::Status status) { dropped = std::move(status); }));
+  ASSERT_TRUE(s.engine->tenures().drop(tenure(1, 1), [&](base::Status status) { dropped = std::move(status); }));
   ASSERT_TRUE(s.commit(2));
   s.run();
   ASSERT_TRUE(dropped && *dropped);
   ASSERT_TRUE(s.create_quorum(1, 2));
   for (int i = 0; i < 30; i++) s.pass(std::chrono::seconds(1));
-  EXPECT_EQ(s.engine->find(partition(1))->applied.lsn.value, 0U);
+  EXPECT_EQ(s.engine->replicas().find(partition(1))->applied.lsn.value, 0U);
   s.lose_power();
   EXPECT_EQ(s.log().end.lsn.value, 0U);
-  EXPECT_EQ(s.engine->find(partition(1))->applied.lsn.value, 0U);
+  EXPECT_EQ(s.engine->replicas().find(partition(1))->applied.lsn.value, 0U);
   EXPECT_EQ(s.all(1), Rows{});
 }
 
@@ -541,8 +547,8 @@ TEST(QuorumTenure, one_that_was_set_aside_goes_on_behind_what_was_applied) {
   ASSERT_TRUE(s.build(1, "b", "2"));
   s.run();
   ASSERT_TRUE(s.commit(1));
-  ASSERT_TRUE(s.wait([&](auto done) { return s.engine->set_aside(tenure(1, 1), true, done); }));
-  EXPECT_FALSE(s.engine->quorum_log(partition(1)));
+  ASSERT_TRUE(s.wait([&](auto done) { return s.engine->tenures().set_aside(tenure(1, 1), true, done); }));
+  EXPECT_FALSE(s.engine->quorum_logs().state(partition(1)));
   ASSERT_TRUE(s.create_quorum(1, 2));
   EXPECT_EQ(s.log().end.lsn.value, 1U);
   const auto next = block_after(s.log().end, 1, 2, 1, {{"b", "other"}});
@@ -565,11 +571,14 @@ TEST(QuorumTenure, one_that_a_snapshot_fills_has_a_log_from_there_on) {
   const LogPoint from{{3}, {100}, 77};
   const std::vector<model::EpochStart> epochs{{{1}, {1}}, {{3}, {40}}};
   ASSERT_TRUE(s.wait([&](auto done) {
-    return s.engine->create({tenure(1, 1), id_of<model::TableUuid>(7), {1}, {}, LogMode::quorum, from, epochs}, done);
+    return s.engine->tenures().create(
+        {tenure(1, 1), id_of<model::TableUuid>(7), {1}, {}, LogMode::quorum, from, epochs}, done);
   }));
   // The snapshot went on while the leader did: it may be ahead of the log.
   const auto newer = quorum_payload({3}, {101}, {{"a", "101"}}), older = quorum_payload({2}, {30}, {{"b", "30"}});
-  ASSERT_TRUE(s.wait([&](auto done) { return s.engine->ingest(tenure(1, 1), {1, newer + older, "z", true}, done); }));
+  ASSERT_TRUE(s.wait([&](auto done) {
+    return s.engine->tenures().ingest(tenure(1, 1), {1, newer + older, "z", true}, done);
+  }));
   const auto first = block_after(from, 1, 3, 100, {{"a", "101"}, {"b", "102"}});
   const auto second = block_after(point_of(first.header), 1, 4, 102, {});
   EXPECT_EQ(s.take(block_after({{3}, {100}, 78}, 1, 3, 100, {{"a", "1"}})).error().code, Code::diverged);
@@ -580,7 +589,7 @@ TEST(QuorumTenure, one_that_a_snapshot_fills_has_a_log_from_there_on) {
     EXPECT_EQ(s.log().end, point_of(second.header));
     EXPECT_EQ(s.log().epochs, (std::vector<model::EpochStart>{{{1}, {1}}, {{3}, {40}}, {{4}, {103}}}));
     EXPECT_EQ(s.all(1), (Rows{{"a", "101"}, {"b", "102"}}));
-    EXPECT_EQ(s.engine->point_at(partition(1), {100}), from);
+    EXPECT_EQ(s.engine->log_reader().point_at(partition(1), {100}), from);
     EXPECT_EQ(s.truncate({{3}, {99}, 1}).error().code, Code::faulted);
     EXPECT_EQ(s.read_log(100).error().code, Code::not_found);
     EXPECT_EQ(s.read_log(101).value().size(), 2U);
@@ -598,7 +607,7 @@ TEST(QuorumTenure, another_tenures_blocks_are_not_taken_for_its_own) {
   ASSERT_TRUE(s.build(1, "b", "2"));
   ASSERT_TRUE(s.seal(8));
   ASSERT_TRUE(s.commit(1));
-  ASSERT_TRUE(s.wait([&](auto done) { return s.engine->drop(tenure(1, 1), done); }));
+  ASSERT_TRUE(s.wait([&](auto done) { return s.engine->tenures().drop(tenure(1, 1), done); }));
   ASSERT_TRUE(s.create_quorum(1, 2));
   for (int life = 0; life < 2; life++) {
     EXPECT_EQ(s.log().end.lsn.value, 0U);

@@ -1,6 +1,10 @@
 // Series of quorum tables' clients in the store.
 #include <gtest/gtest.h>
 
+#include "cmd/partd/engine/log/deduplication.h"
+#include "cmd/partd/engine/log/quorum_logs.h"
+#include "cmd/partd/engine/replicas.h"
+#include "cmd/partd/engine/tenures.h"
 #include "lib/store/index/rows.h"
 #include "lib/common/wire/codec.h"
 #include "test/unit/partd/engine/quorum_fixture.h"
@@ -68,7 +72,7 @@ TEST(QuorumSeries, a_record_is_in_its_clients_series_when_it_is_committed_and_no
 TEST(QuorumSeries, a_batch_is_one_entry_with_its_last_lsn) {
   SeriesStore s;
   const auto payload = quorum_payload({1}, {2}, {{"a", "1"}, {"b", "2"}, {"c", "3"}}, {kClient, 4});
-  ASSERT_TRUE(s.engine->build(partition(1), {model::BlockKind::data, {1}, {1}}, payload, nullptr));
+  ASSERT_TRUE(s.engine->quorum_logs().build(partition(1), {model::BlockKind::data, {1}, {1}}, payload, nullptr));
   s.run();
   ASSERT_TRUE(s.commit(4));
   EXPECT_EQ(s.series(kClient).window.find(4)->outcome.lsn.value, 4U);
@@ -126,7 +130,7 @@ TEST(QuorumSeries, what_was_applied_already_is_applied_again_without_harm) {
     const bool died = !s.fatal.empty();
     s.fatal.clear();
     s.lose_power();
-    partial += s.rows() > 0 && s.engine->applied(partition(1))->lsn.value < lsn ? 1 : 0;
+    partial += s.rows() > 0 && s.engine->replicas().applied(partition(1))->lsn.value < lsn ? 1 : 0;
     ASSERT_TRUE(s.commit(lsn));
     for (uint64_t client = 1; client <= 5; client++) {
       EXPECT_EQ(s.series(client).window, before[client].window) << after;
@@ -249,16 +253,16 @@ TEST(QuorumSeries, a_dropped_tenures_rows_go_and_those_of_the_next_one_stay) {
   s.write_as(1);
   s.settle();
   // Another tenure of the same partition, filled from elsewhere: nothing of the old one shows through.
-  ASSERT_TRUE(s.wait([&](auto done) { return s.engine->set_aside(tenure(1, 1), true, done); }));
+  ASSERT_TRUE(s.wait([&](auto done) { return s.engine->tenures().set_aside(tenure(1, 1), true, done); }));
   ASSERT_TRUE(s.wait([&](auto done) {
-    return s.engine->create({tenure(1, 2), id_of<model::TableUuid>(7), {1}, {}, LogMode::quorum, {{1}, {50}, 9}, {}},
-                            done);
+    return s.engine->tenures().create(
+        {tenure(1, 2), id_of<model::TableUuid>(7), {1}, {}, LogMode::quorum, {{1}, {50}, 9}, {}}, done);
   }));
   EXPECT_TRUE(s.series(kClient).window.empty());
   s.write_as(8);
   s.settle();
   EXPECT_EQ(s.rows(), 2U);
-  ASSERT_TRUE(s.wait([&](auto done) { return s.engine->drop(tenure(1, 1), done); }));
+  ASSERT_TRUE(s.wait([&](auto done) { return s.engine->tenures().drop(tenure(1, 1), done); }));
   s.settle();
   EXPECT_EQ(s.rows(), 2U);  // it can be restored
   for (int i = 0; i < 3; i++) s.pass(std::chrono::hours(30));
@@ -272,7 +276,7 @@ TEST(QuorumSeries, rows_of_a_tenure_that_went_in_the_life_before_go) {
   SeriesStore s;
   s.write_as(1);
   s.settle();
-  ASSERT_TRUE(s.wait([&](auto done) { return s.engine->drop(tenure(1, 1), done); }));
+  ASSERT_TRUE(s.wait([&](auto done) { return s.engine->tenures().drop(tenure(1, 1), done); }));
   s.pass(std::chrono::hours(30));
   EXPECT_EQ(s.engine->status().trash_tenures, 0U);
   EXPECT_EQ(s.rows(), 1U);
@@ -285,7 +289,7 @@ TEST(QuorumSeries, a_sweep_that_finds_no_room_is_made_again) {
   SeriesStore s;
   s.write_as(1);
   s.settle();
-  ASSERT_TRUE(s.wait([&](auto done) { return s.engine->drop(tenure(1, 1), done); }));
+  ASSERT_TRUE(s.wait([&](auto done) { return s.engine->tenures().drop(tenure(1, 1), done); }));
   s.pass(std::chrono::hours(30));
   while (s.engine->status().freeing_extents > 0) s.pass(std::chrono::milliseconds(10));  // it comes first
   const auto commits = s.files.commits;
@@ -302,9 +306,9 @@ TEST(QuorumSeries, a_sweep_that_finds_no_room_is_made_again) {
 TEST(QuorumSeries, a_tenure_that_goes_on_under_another_assignment_keeps_its_own) {
   SeriesStore s;
   s.write_as(1);
-  ASSERT_TRUE(s.wait([&](auto done) { return s.engine->retag(tenure(1, 1), assignment(2), done); }));
+  ASSERT_TRUE(s.wait([&](auto done) { return s.engine->tenures().retag(tenure(1, 1), assignment(2), done); }));
   EXPECT_NE(s.series(kClient).window.find(1), nullptr);
-  ASSERT_TRUE(s.wait([&](auto done) { return s.engine->set_aside(tenure(1, 2), true, done); }));
+  ASSERT_TRUE(s.wait([&](auto done) { return s.engine->tenures().set_aside(tenure(1, 2), true, done); }));
   ASSERT_TRUE(s.create_quorum(1, 3));  // adopts it
   EXPECT_NE(s.series(kClient).window.find(1), nullptr);
   s.lose_power();
@@ -315,10 +319,10 @@ TEST(QuorumSeries, a_tenure_that_goes_on_under_another_assignment_keeps_its_own)
 TEST(QuorumSeries, of_a_copy_that_was_filled_the_series_are_not_whole_for_as_long_as_it_takes) {
   SeriesStore s;
   ASSERT_TRUE(s.wait([&](auto done) {
-    return s.engine->create({tenure(2, 1), id_of<model::TableUuid>(7), {2}, {}, LogMode::quorum, {{1}, {50}, 9}, {}},
-                            done);
+    return s.engine->tenures().create(
+        {tenure(2, 1), id_of<model::TableUuid>(7), {2}, {}, LogMode::quorum, {{1}, {50}, 9}, {}}, done);
   }));
-  ASSERT_TRUE(s.wait([&](auto done) { return s.engine->ingest(tenure(2, 1), {1, "", "", true}, done); }));
+  ASSERT_TRUE(s.wait([&](auto done) { return s.engine->tenures().ingest(tenure(2, 1), {1, "", "", true}, done); }));
   EXPECT_FALSE(s.series(kClient, 2).whole);
   EXPECT_TRUE(s.series(kClient, 1).whole);
   for (uint64_t ms = 0; ms < kSeriesExpiryMs; ms += model::kElapsedMaxMs) {
@@ -333,8 +337,8 @@ TEST(QuorumSeries, of_a_copy_that_was_filled_the_series_are_not_whole_for_as_lon
 TEST(QuorumSeries, only_quorum_tables_have_any) {
   SeriesStore s;
   ASSERT_TRUE(s.create(3, 3));
-  EXPECT_EQ(s.engine->series(partition(3), kClient).error().code, Code::invalid);
-  EXPECT_EQ(s.engine->series(partition(9), kClient).error().code, Code::not_found);
+  EXPECT_EQ(s.engine->deduplication().series(partition(3), kClient).error().code, Code::invalid);
+  EXPECT_EQ(s.engine->deduplication().series(partition(9), kClient).error().code, Code::not_found);
 }
 
 TEST(QuorumSeries, a_lost_index_is_made_again_with_the_series) {

@@ -1,6 +1,13 @@
 // Snapshots of quorum tables' copies: read from one store, put into another's in the place of what was there.
 #include <gtest/gtest.h>
 
+#include "cmd/partd/engine/index/index_integrity.h"
+#include "cmd/partd/engine/index/sweeper.h"
+#include "cmd/partd/engine/log/quorum_logs.h"
+#include "cmd/partd/engine/replicas.h"
+#include "cmd/partd/engine/reshaper.h"
+#include "cmd/partd/engine/snapshot_installer.h"
+#include "cmd/partd/engine/snapshots.h"
 #include "lib/store/index/rows.h"
 #include "test/unit/partd/engine/quorum_fixture.h"
 
@@ -27,34 +34,36 @@ class SnapshotStore : public QuorumStore {
   void write_as(uint64_t client, uint64_t number, const std::string& key, const std::string& value = "v") {
     const auto first = log().end.lsn.next();
     clock.at = clock.at + std::chrono::milliseconds(10);
-    ASSERT_TRUE(engine->build(partition(1), {model::BlockKind::data, log().end.epoch, log().commit},
-                              quorum_payload(log().end.epoch, first, {{key, value}}, {client, number}), nullptr));
+    ASSERT_TRUE(engine->quorum_logs().build(partition(1), {model::BlockKind::data, log().end.epoch, log().commit},
+                                            quorum_payload(log().end.epoch, first, {{key, value}}, {client, number}),
+                                            nullptr));
     run();
     ASSERT_TRUE(commit(log().end.lsn.value));
   }
   base::Result<QuorumSnapshotPart> read(const SnapshotPlace& place, uint32_t bytes = 400) {
     base::Result<QuorumSnapshotPart> got = base::fail(Code::cancelled, "no answer");
-    engine->read_snapshot(partition(1), place, bytes, [&](base::Result<QuorumSnapshotPart> p) { got = std::move(p); });
+    engine->snapshots().read_snapshot(partition(1), place, bytes,
+                                      [&](base::Result<QuorumSnapshotPart> p) { got = std::move(p); });
     run();
     return got;
   }
   base::Status refill(const QuorumSnapshotPart& part) {
-    return wait([&](auto done) { return engine->refill(partition(1), part, done); });
+    return wait([&](auto done) { return engine->installer().refill(partition(1), part, done); });
   }
   base::Status install() {
-    return wait([&](auto done) { return engine->install(partition(1), done); });
+    return wait([&](auto done) { return engine->installer().install(partition(1), done); });
   }
   // All of one, from another store; the parts it took.
   size_t pull(SnapshotStore& from, uint32_t bytes = 400, size_t most = SIZE_MAX) {
     size_t parts = 0;
-    for (SnapshotPlace place = engine->refilled(partition(1)); !place.all && parts < most; parts++) {
+    for (SnapshotPlace place = engine->replicas().refilled(partition(1)); !place.all && parts < most; parts++) {
       const auto part = from.read(place, bytes);
       EXPECT_TRUE(part) << base::to_string(part.error());
       if (!part) return parts;
       const auto filled = refill(*part);
       EXPECT_TRUE(filled) << base::to_string(filled.error());
       if (!filled) return parts;
-      place = engine->refilled(partition(1));
+      place = engine->replicas().refilled(partition(1));
       EXPECT_EQ(place, part->place);
     }
     return parts;
@@ -100,8 +109,8 @@ TEST(QuorumSnapshot, brings_records_series_epochs_and_log_time_and_the_log_goes_
   EXPECT_GT(to.pull(from), 5U);
   EXPECT_EQ(to.log().end, model::LogPoint{}) << "the old copy stays until it is told";
   ASSERT_TRUE(to.install());
-  EXPECT_EQ(to.log().end, from.engine->find(partition(1))->applied);
-  EXPECT_TRUE(to.engine->find(partition(1))->hollow);
+  EXPECT_EQ(to.log().end, from.engine->replicas().find(partition(1))->applied);
+  EXPECT_TRUE(to.engine->replicas().find(partition(1))->hollow);
   to.copy_log_from(from);
   expect_same(from, to);
   for (int life = 0; life < 2; life++) {
@@ -123,16 +132,16 @@ TEST(QuorumSnapshot, counts_as_erasing_tombstones_and_so_does_a_repair_of_the_sa
   fill(from);
   to.pull(from);
   ASSERT_TRUE(to.install());
-  EXPECT_EQ(to.engine->erased_through(partition(1), {}), to.log().visible);
+  EXPECT_EQ(to.engine->sweeper().erased_through(partition(1), {}), to.log().visible);
 
   const auto repair = [&](const model::Interval& keys) {
-    EXPECT_TRUE(from.wait([&](auto done) { return from.engine->replace(partition(1), keys, "", done); }));
+    EXPECT_TRUE(from.wait([&](auto done) { return from.engine->integrity().replace(partition(1), keys, "", done); }));
   };
   repair({"a", "c"});
-  EXPECT_EQ(from.engine->erased_through(partition(1)), from.log().visible);
-  EXPECT_EQ(from.engine->erased_through(partition(1), {"c", "d"}), model::Lsn{});
+  EXPECT_EQ(from.engine->sweeper().erased_through(partition(1)), from.log().visible);
+  EXPECT_EQ(from.engine->sweeper().erased_through(partition(1), {"c", "d"}), model::Lsn{});
   for (int i = 0; i < 40; i++) {
-    EXPECT_EQ(from.engine->erased_through(partition(1), {"b", "d"}), from.log().visible);
+    EXPECT_EQ(from.engine->sweeper().erased_through(partition(1), {"b", "d"}), from.log().visible);
     repair({"x", "y"});
   }
 }
@@ -176,7 +185,7 @@ TEST(QuorumSnapshot, replaces_a_copy_in_one_step_and_what_was_promised_stays_pro
       }
       for (int life = 0; life < 2; life++) {
         EXPECT_EQ(to.log().promised.value, installed ? 11U : 9U);
-        EXPECT_EQ(to.log().end, installed ? from.engine->find(partition(1))->applied : end);
+        EXPECT_EQ(to.log().end, installed ? from.engine->replicas().find(partition(1))->applied : end);
         EXPECT_EQ(to.get(1, "mine"), installed ? "none" : "old");
         EXPECT_EQ(to.get(1, "k1") != "none", installed);
         to.lose_power();
@@ -218,7 +227,8 @@ TEST(QuorumSnapshot, takes_the_place_of_a_log_that_ends_in_a_cut_and_ends_in_non
   fill(from);
   to.begin();
   const auto payload = model::cut_payload(id_of<model::AttemptId>(9));
-  ASSERT_TRUE(to.engine->build(partition(1), {model::BlockKind::cut, {1}, to.log().commit}, payload, nullptr));
+  ASSERT_TRUE(
+      to.engine->quorum_logs().build(partition(1), {model::BlockKind::cut, {1}, to.log().commit}, payload, nullptr));
   to.run();
   ASSERT_TRUE(model::CutTable(to.log().cuts).open());
   to.pull(from);
@@ -266,7 +276,7 @@ TEST(QuorumSnapshot, parts_that_do_not_belong_together_are_refused) {
   // Another one begins anew.
   const auto other = from.read({});
   ASSERT_TRUE(other && to.refill(*other));
-  EXPECT_EQ(to.engine->refilled(partition(1)), other->place);
+  EXPECT_EQ(to.engine->replicas().refilled(partition(1)), other->place);
   to.pull(from);
   ASSERT_TRUE(to.install());
   to.copy_log_from(from);
@@ -334,26 +344,26 @@ TEST(QuorumSnapshot, of_a_divided_copy_brings_its_ancestors_series) {
   SnapshotStore from, to;
   fill(from);
   const auto attempt = id_of<model::AttemptId>(9);
-  ASSERT_TRUE(from.engine->build(partition(1), {model::BlockKind::cut, {4}, from.log().commit},
-                                 model::cut_payload(attempt), nullptr));
+  ASSERT_TRUE(from.engine->quorum_logs().build(partition(1), {model::BlockKind::cut, {4}, from.log().commit},
+                                               model::cut_payload(attempt), nullptr));
   from.run();
   const auto cut = from.log().end;
   ASSERT_TRUE(from.commit(cut.lsn.value));
-  ASSERT_TRUE(from.engine->divide_at(partition(1), cut, attempt, "k2", {partition(2), {2}, assignment(2)},
-                                     {partition(3), {3}, assignment(3)}, nullptr));
+  ASSERT_TRUE(from.engine->reshaper().divide_at(partition(1), cut, attempt, "k2", {partition(2), {2}, assignment(2)},
+                                                {partition(3), {3}, assignment(3)}, nullptr));
   from.run();
   from.settle();
   ASSERT_TRUE(to.create_quorum(2, 5, {"", "k2"}));
   SnapshotPlace place;
   while (!place.all) {
     base::Result<QuorumSnapshotPart> got = base::fail(Code::cancelled, "no answer");
-    from.engine->read_snapshot(partition(2), place, 400, [&](auto p) { got = std::move(p); });
+    from.engine->snapshots().read_snapshot(partition(2), place, 400, [&](auto p) { got = std::move(p); });
     from.run();
     ASSERT_TRUE(got) << base::to_string(got.error());
-    ASSERT_TRUE(to.wait([&](auto done) { return to.engine->refill(partition(2), *got, done); }));
+    ASSERT_TRUE(to.wait([&](auto done) { return to.engine->installer().refill(partition(2), *got, done); }));
     place = got->place;
   }
-  ASSERT_TRUE(to.wait([&](auto done) { return to.engine->install(partition(2), done); }));
+  ASSERT_TRUE(to.wait([&](auto done) { return to.engine->installer().install(partition(2), done); }));
   EXPECT_EQ(to.all(2), from.all(2));
   for (uint64_t client = kClient; client < kClient + 5; client++) {
     EXPECT_FALSE(to.series(client, 2).window.empty());

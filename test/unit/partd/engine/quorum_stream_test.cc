@@ -1,6 +1,7 @@
-// What a replica misses, read on a thread (Engine::stream_log).
+// What a replica misses, read on a thread (LogReader::stream_log).
 #include <gtest/gtest.h>
 
+#include "cmd/partd/engine/log/log_reader.h"
 #include "test/unit/partd/engine/quorum_fixture.h"
 
 namespace cantle::store {
@@ -31,7 +32,7 @@ class Streams : public QuorumStore {
   }
   std::shared_ptr<Streamed> begin(uint64_t from, size_t bytes = size_t{1} << 30) {
     auto out = std::make_shared<Streamed>();
-    engine->stream_log(
+    engine->log_reader().stream_log(
         partition(1), {from}, bytes,
         [out](const model::BlockHeader& h, std::string_view all) {
           char header[wire::kBlockHeaderSize];
@@ -134,7 +135,7 @@ TEST(QuorumStream, what_was_cut_is_known_by_its_epoch_when_the_cut_cannot_be_rea
   const auto got = s.stream(1);
   ASSERT_EQ(got->blocks.size(), log.size());
   for (size_t i = 0; i < log.size(); i++) EXPECT_EQ(got->blocks[i].header, log[i].header) << i;
-  EXPECT_EQ(s.engine->point_at(partition(1), {4}), point_of(log[3].header));
+  EXPECT_EQ(s.engine->log_reader().point_at(partition(1), {4}), point_of(log[3].header));
 }
 
 TEST(QuorumStream, what_is_damaged_is_said_to_be_and_what_lies_around_it_is_given) {
@@ -153,7 +154,7 @@ TEST(QuorumStream, what_is_damaged_is_said_to_be_and_what_lies_around_it_is_give
 TEST(QuorumStream, of_no_log_here_there_is_nothing) {
   Streams s;
   const auto got = std::make_shared<Streamed>();
-  s.engine->stream_log(
+  s.engine->log_reader().stream_log(
       partition(9), {1}, 1, [](const model::BlockHeader&, std::string_view) { FAIL(); }, nullptr,
       [got](base::Status status) { got->status = std::move(status); });
   s.run();
@@ -168,7 +169,7 @@ TEST(QuorumStream, locates_large_payloads_instead_of_reading_them) {
   }
   std::vector<std::string> payloads;
   size_t located = 0;
-  s.engine->stream_log(
+  s.engine->log_reader().stream_log(
       partition(1), {1}, size_t{1} << 30,
       [&](const model::BlockHeader&, std::string_view all) {
         payloads.emplace_back(all.substr(wire::kBlockHeaderSize));

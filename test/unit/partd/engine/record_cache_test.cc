@@ -6,6 +6,8 @@
 
 #include <map>
 
+#include "cmd/partd/engine/index/readers.h"
+#include "cmd/partd/engine/tenures.h"
 #include "lib/common/base/random.h"
 #include "test/unit/partd/engine/engine_fixture.h"
 
@@ -139,10 +141,10 @@ TEST(RecordCache, it_is_not_asked_while_a_snapshot_goes_past_the_overlay) {
   s.settle();
   EXPECT_EQ(s.get(1, "a"), "ours");
   bool done = false;
-  ASSERT_TRUE(s.engine->ingest(tenure(1, 1), {1, payload_of({put("a", "theirs", 50)}), "z", true},
-                               [&](const base::Status& status) { done = status.has_value(); }));
+  ASSERT_TRUE(s.engine->tenures().ingest(tenure(1, 1), {1, payload_of({put("a", "theirs", 50)}), "z", true},
+                                         [&](const base::Status& status) { done = status.has_value(); }));
   for (int i = 0; i < 1000 && !done; i++) {  // whatever is read meanwhile
-    auto now = s.engine->get(partition(1), "a");
+    auto now = s.engine->readers().get(partition(1), "a");
     ASSERT_TRUE(now && *now);
     for (int n = 0; n < 3; n++) s.lanes->step();
   }
@@ -190,9 +192,9 @@ TEST(RecordCache, nothing_is_cached_from_a_snapshot_that_predates_an_ingest) {
   turn.holds = true;
   EXPECT_EQ(s.get(1, "c"), "none");  // takes the snapshot
   turn.holds = false;
-  EXPECT_TRUE(s.wait([&](Engine::Done done) {
+  EXPECT_TRUE(s.wait([&](Done done) {
     const auto records = payload_of({put("a", "theirs", 50), put("b", "theirs", 50)});
-    return s.engine->ingest(tenure(1, 1), {1, records, "z", true}, std::move(done));
+    return s.engine->tenures().ingest(tenure(1, 1), {1, records, "z", true}, std::move(done));
   }));
   for (const char* key : {"a", "b"}) s.get(1, key);
   for (const auto& fn : turn.held) fn();

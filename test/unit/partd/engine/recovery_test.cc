@@ -3,6 +3,9 @@
 
 #include <gtest/gtest.h>
 
+#include "cmd/partd/engine/replicas.h"
+#include "cmd/partd/engine/reshaper.h"
+#include "cmd/partd/engine/tenures.h"
 #include "lib/store/index/divide.h"
 #include "lib/store/index/rows.h"
 #include "lib/store/journal/journal_format.h"
@@ -85,16 +88,16 @@ TEST(Recovery, a_flipped_bit_before_a_synced_group_is_damage_and_is_passed_over)
       s.disk.flip(kSegment, from + where);
       ASSERT_TRUE(s.open());
       EXPECT_EQ(s.engine->report().damaged.size(), 1U) << victim;
-      EXPECT_FALSE(s.engine->find(partition(1))->whole);
+      EXPECT_FALSE(s.engine->replicas().find(partition(1))->whole);
       EXPECT_EQ(s.all(1).size(), 9U);
-      EXPECT_EQ(s.engine->log_end(partition(1))->lsn.value, 10U);
+      EXPECT_EQ(s.engine->replicas().log_end(partition(1))->lsn.value, 10U);
       ASSERT_TRUE(s.write(1, "more", "1"));
-      ASSERT_TRUE(s.wait([&](auto done) { return s.engine->mark_whole(tenure(1, 1), done); }));
-      EXPECT_TRUE(s.engine->find(partition(1))->whole);
+      ASSERT_TRUE(s.wait([&](auto done) { return s.engine->tenures().mark_whole(tenure(1, 1), done); }));
+      EXPECT_TRUE(s.engine->replicas().find(partition(1))->whole);
       s.kill();
       s.disk.crash();
       ASSERT_TRUE(s.open());
-      EXPECT_TRUE(s.engine->find(partition(1))->whole);
+      EXPECT_TRUE(s.engine->replicas().find(partition(1))->whole);
       EXPECT_EQ(s.all(1).size(), 10U);
     }
 }
@@ -102,7 +105,7 @@ TEST(Recovery, a_flipped_bit_before_a_synced_group_is_damage_and_is_passed_over)
 TEST(Recovery, an_index_rebuild_notices_damage_in_blocks_older_than_the_last_repair) {
   Filled s;
   ASSERT_TRUE(s.open());
-  ASSERT_TRUE(s.wait([&](auto done) { return s.engine->mark_whole(tenure(1, 1), done); }));
+  ASSERT_TRUE(s.wait([&](auto done) { return s.engine->tenures().mark_whole(tenure(1, 1), done); }));
   ASSERT_TRUE(s.create(2, 2));  // writes the list of replicas to the journal
   s.kill();
   s.disk.crash();
@@ -110,7 +113,7 @@ TEST(Recovery, an_index_rebuild_notices_damage_in_blocks_older_than_the_last_rep
   s.files.clear();
   ASSERT_TRUE(s.open());
   EXPECT_EQ(s.all(1).size(), 9U);
-  EXPECT_FALSE(s.engine->find(partition(1))->whole);
+  EXPECT_FALSE(s.engine->replicas().find(partition(1))->whole);
 }
 
 // What shows that a place is damage, and not the torn tail, can be a frame of the torn tail itself. It is cut, and the
@@ -134,7 +137,7 @@ TEST(Recovery, what_was_found_behind_damage_is_not_cut_when_the_torn_tail_that_s
     ASSERT_TRUE(s.open());
     EXPECT_EQ(s.engine->report().damaged.size(), 1U) << round;
     EXPECT_EQ(s.all(1).size(), 9U) << round;  // 1 to 8, and 10
-    EXPECT_EQ(s.engine->log_end(partition(1))->lsn.value, 10U) << round;
+    EXPECT_EQ(s.engine->replicas().log_end(partition(1))->lsn.value, 10U) << round;
     s.kill();
     s.disk.crash();
   }
@@ -156,7 +159,7 @@ TEST(Recovery, what_a_root_saw_durable_is_never_taken_for_a_torn_tail) {
   s.files.clear();
   ASSERT_TRUE(s.open());
   EXPECT_FALSE(s.engine->report().damaged.empty());
-  for (const auto& t : s.engine->tenures()) EXPECT_FALSE(t.whole);
+  for (const auto& t : s.engine->replicas().all()) EXPECT_FALSE(t.whole);
 }
 
 // S62: no root knows the last block yet; journal/live does.
@@ -170,7 +173,7 @@ TEST(Recovery, a_damaged_last_block_that_was_told_durable_is_no_torn_tail) {
   s.disk.bytes(kSegment)[before.offset + kFrameAndHeader] ^= 1;
   ASSERT_TRUE(s.open());
   EXPECT_FALSE(s.engine->report().damaged.empty());
-  for (const auto& t : s.engine->tenures()) EXPECT_FALSE(t.whole);
+  for (const auto& t : s.engine->replicas().all()) EXPECT_FALSE(t.whole);
 }
 
 // It is passed over, as one in the middle is: what it was can still be looked at, and what comes next goes on behind
@@ -190,11 +193,11 @@ TEST(Recovery, a_damaged_last_block_whose_header_is_readable_stays_where_it_is) 
     ASSERT_TRUE(s.open());
     EXPECT_EQ(s.engine->report().damaged.size(), 1U) << round;
     EXPECT_EQ(s.engine->report().torn_bytes, 0U);
-    EXPECT_FALSE(s.engine->find(partition(1))->whole);
+    EXPECT_FALSE(s.engine->replicas().find(partition(1))->whole);
     if (round == 0) {
       EXPECT_EQ(s.engine->status().head.offset, after.offset);
     }
-    EXPECT_EQ(s.engine->log_end(partition(1))->lsn.value, 1U + static_cast<uint64_t>(round));
+    EXPECT_EQ(s.engine->replicas().log_end(partition(1))->lsn.value, 1U + static_cast<uint64_t>(round));
     EXPECT_EQ(s.disk.bytes(kSegment).substr(before.offset, lies.size()), lies) << round;
     EXPECT_EQ(s.all(1).size(), static_cast<size_t>(round));
     ASSERT_TRUE(s.write(1, "b" + std::to_string(round), "2"));
@@ -219,7 +222,7 @@ TEST(Recovery, a_damaged_end_is_in_the_trash_before_anything_is_written_over_it)
   for (int round = 0; round < 2; round++) {
     ASSERT_TRUE(s.open());
     EXPECT_EQ(s.engine->report().damaged.size(), 1U);
-    EXPECT_FALSE(s.engine->find(partition(1))->whole);
+    EXPECT_FALSE(s.engine->replicas().find(partition(1))->whole);
     EXPECT_EQ(s.disk.bytes(kSegment)[before.offset + 4], 0);
     const auto kept = s.disk.list(kTrashDir);
     ASSERT_TRUE(kept);
@@ -255,7 +258,7 @@ TEST(Recovery, s65_a_damaged_end_that_the_trash_has_no_room_for_stays_and_the_jo
     EXPECT_EQ(s.engine->report().damaged.size(), 1U);
     EXPECT_EQ(s.engine->report().left_bytes, round < 2 ? after.offset - before.offset : 0U)
         << "an end, and then a place";
-    EXPECT_FALSE(s.engine->find(partition(1))->whole);
+    EXPECT_FALSE(s.engine->replicas().find(partition(1))->whole);
     EXPECT_TRUE(there());
     EXPECT_EQ(s.all(1), expected);
     EXPECT_TRUE(s.disk.list(kTrashDir)->empty()) << s.disk.list(kTrashDir)->front();
@@ -383,7 +386,7 @@ TEST(Recovery, a_segment_missing_in_the_middle_is_damage_loudly) {
   s.disk.files.erase("journal/000000000002.seg");
   ASSERT_TRUE(s.open());
   EXPECT_EQ(s.engine->report().damaged.size(), 1U);
-  EXPECT_FALSE(s.engine->find(partition(1))->whole);
+  EXPECT_FALSE(s.engine->replicas().find(partition(1))->whole);
   EXPECT_GT(s.all(1).size(), 10U);
   EXPECT_TRUE(s.write(1, "more", "1"));
 }
@@ -396,8 +399,9 @@ TEST(Recovery, a_lost_index_is_rebuilt_from_the_journal) {  // R08
     ASSERT_TRUE(s.create(1, 1));
     for (int i = 0; i < 40; i++) ASSERT_TRUE(s.write(1, std::to_string(i + 100), std::string(3000, 'x')));
     s.settle();
-    ASSERT_TRUE(s.engine->divide(partition(1), id_of<model::AttemptId>(1), "120", {partition(2), {2}, assignment(2)},
-                                 {partition(3), {3}, assignment(3)}, nullptr));
+    ASSERT_TRUE(s.engine->reshaper().divide(partition(1), id_of<model::AttemptId>(1), "120",
+                                            {partition(2), {2}, assignment(2)}, {partition(3), {3}, assignment(3)},
+                                            nullptr));
     ASSERT_TRUE(s.write(2, "105", "changed"));
     s.settle();
     ASSERT_TRUE(s.write(3, "130", "changed"));
@@ -414,8 +418,8 @@ TEST(Recovery, a_lost_index_is_rebuilt_from_the_journal) {  // R08
     EXPECT_EQ(s.all(2), low);
     EXPECT_EQ(s.all(3), high);
     EXPECT_EQ(s.hash(2).hash, hash.hash);
-    EXPECT_TRUE(s.engine->find(partition(2))->whole);  // the journal had it all
-    EXPECT_EQ(s.engine->log_end(partition(2))->lsn.value, 41U);
+    EXPECT_TRUE(s.engine->replicas().find(partition(2))->whole);  // the journal had it all
+    EXPECT_EQ(s.engine->replicas().log_end(partition(2))->lsn.value, 41U);
     s.kill();
     s.disk.crash();
     ASSERT_TRUE(s.open());
@@ -430,28 +434,29 @@ TEST(Recovery, a_copy_filled_by_a_snapshot_is_not_whole_when_its_index_is_lost) 
   ASSERT_TRUE(s.open());
   ASSERT_TRUE(s.create(1, 1));
   ASSERT_TRUE(s.write(1, "a", "log"));
-  EXPECT_FALSE(s.engine->find(partition(1))->hollow);
+  EXPECT_FALSE(s.engine->replicas().find(partition(1))->hollow);
   ASSERT_TRUE(s.wait([&](auto done) {
-    return s.engine->ingest(tenure(1, 1), {1, payload_of({put("b", "snapshot", 5)}), "b", true}, done);
+    return s.engine->tenures().ingest(tenure(1, 1), {1, payload_of({put("b", "snapshot", 5)}), "b", true}, done);
   }));
-  EXPECT_TRUE(s.engine->find(partition(1))->hollow);
-  EXPECT_TRUE(s.engine->find(partition(1))->whole);
+  EXPECT_TRUE(s.engine->replicas().find(partition(1))->hollow);
+  EXPECT_TRUE(s.engine->replicas().find(partition(1))->whole);
   s.kill();
   s.disk.crash();
   const auto files = s.files;
   ASSERT_TRUE(s.open());
-  EXPECT_TRUE(s.engine->find(partition(1))->hollow);
-  ASSERT_TRUE(s.engine->divide(partition(1), id_of<model::AttemptId>(1), "b", {partition(2), {2}, assignment(2)},
-                               {partition(3), {3}, assignment(3)}, nullptr));
-  EXPECT_TRUE(s.engine->find(partition(2))->hollow);
+  EXPECT_TRUE(s.engine->replicas().find(partition(1))->hollow);
+  ASSERT_TRUE(s.engine->reshaper().divide(partition(1), id_of<model::AttemptId>(1), "b",
+                                          {partition(2), {2}, assignment(2)}, {partition(3), {3}, assignment(3)},
+                                          nullptr));
+  EXPECT_TRUE(s.engine->replicas().find(partition(2))->hollow);
   s.kill();
   s.disk.crash();
   s.files = files;
   s.files.clear();
   ASSERT_TRUE(s.open());
   EXPECT_TRUE(s.engine->report().index_rebuilt);
-  ASSERT_TRUE(s.engine->find(partition(1)));
-  EXPECT_FALSE(s.engine->find(partition(1))->whole);
+  ASSERT_TRUE(s.engine->replicas().find(partition(1)));
+  EXPECT_FALSE(s.engine->replicas().find(partition(1))->whole);
   EXPECT_EQ(s.get(1, "a"), "log");
 }
 
@@ -467,7 +472,7 @@ TEST(Recovery, an_index_lost_before_the_first_checkpoint_is_rebuilt_too) {
   ASSERT_TRUE(s.open());
   EXPECT_TRUE(s.engine->report().index_rebuilt);
   EXPECT_EQ(s.all(1).size(), 40U);
-  EXPECT_TRUE(s.engine->find(partition(1))->whole);
+  EXPECT_TRUE(s.engine->replicas().find(partition(1))->whole);
 }
 
 TEST(Recovery, a_rebuild_that_was_cut_short_begins_again) {
@@ -477,8 +482,9 @@ TEST(Recovery, a_rebuild_that_was_cut_short_begins_again) {
     ASSERT_TRUE(s.open());
     ASSERT_TRUE(s.create(1, 1));
     for (int i = 0; i < 60; i++) ASSERT_TRUE(s.write(1, std::to_string(i + 100), std::string(3000, 'x')));
-    ASSERT_TRUE(s.engine->divide(partition(1), id_of<model::AttemptId>(1), "130", {partition(2), {2}, assignment(2)},
-                                 {partition(3), {3}, assignment(3)}, nullptr));
+    ASSERT_TRUE(s.engine->reshaper().divide(partition(1), id_of<model::AttemptId>(1), "130",
+                                            {partition(2), {2}, assignment(2)}, {partition(3), {3}, assignment(3)},
+                                            nullptr));
     ASSERT_TRUE(s.write(2, "105", "changed"));
     s.settle();
     const auto low = s.all(2), high = s.all(3);
@@ -501,8 +507,8 @@ TEST(Recovery, a_rebuild_that_was_cut_short_begins_again) {
     EXPECT_EQ(s.engine->report().index_rebuilt, cut) << commits;
     EXPECT_EQ(s.all(2), low) << commits;
     EXPECT_EQ(s.all(3), high) << commits;
-    ASSERT_TRUE(s.engine->find(partition(3)));
-    EXPECT_TRUE(s.engine->find(partition(3))->whole) << commits;
+    ASSERT_TRUE(s.engine->replicas().find(partition(3)));
+    EXPECT_TRUE(s.engine->replicas().find(partition(3))->whole) << commits;
     if (!cut) {
       EXPECT_GT(commits, 3);  // it took several transactions
       break;
@@ -525,7 +531,7 @@ TEST(Recovery, an_old_index_is_rolled_forward) {
   s.files = old;
   ASSERT_TRUE(s.open());
   EXPECT_EQ(s.all(1), rows);
-  EXPECT_TRUE(s.engine->find(partition(1))->whole);
+  EXPECT_TRUE(s.engine->replicas().find(partition(1))->whole);
 }
 
 TEST(Recovery, a_foreign_index_is_not_served) {
@@ -558,9 +564,9 @@ TEST(Recovery, a_log_that_no_longer_reaches_back_is_not_whole_after_a_rebuild) {
   s.disk.crash();
   s.files.clear();
   ASSERT_TRUE(s.open());
-  ASSERT_TRUE(s.engine->find(partition(1)));
-  EXPECT_FALSE(s.engine->find(partition(1))->whole);
-  EXPECT_EQ(s.engine->log_end(partition(1))->lsn.value, 200U);
+  ASSERT_TRUE(s.engine->replicas().find(partition(1)));
+  EXPECT_FALSE(s.engine->replicas().find(partition(1))->whole);
+  EXPECT_EQ(s.engine->replicas().log_end(partition(1))->lsn.value, 200U);
 }
 
 // A server of many quorum partitions with many epochs each: one block would not hold the list.
@@ -574,7 +580,7 @@ TEST(Recovery, a_list_of_tenures_with_long_rows_comes_in_as_many_parts_as_it_tak
   for (uint8_t p = 2; p < 2 + kTenures; p++) {
     TenureSpec spec{tenure(p, p), id_of<model::TableUuid>(7), {p}, {}, LogMode::quorum, {{4001}, {4001}, 1}, {}};
     for (uint64_t e = 1; e <= 4000; e++) spec.epochs.push_back({{e}, {e}});
-    ASSERT_TRUE(s.engine->create(spec, nullptr));
+    ASSERT_TRUE(s.engine->tenures().create(spec, nullptr));
     s.run();
   }
   s.pass(std::chrono::seconds(6));
@@ -582,7 +588,7 @@ TEST(Recovery, a_list_of_tenures_with_long_rows_comes_in_as_many_parts_as_it_tak
   s.files.clear();
   ASSERT_TRUE(s.open());
   EXPECT_TRUE(s.engine->report().index_rebuilt);
-  for (uint8_t p = 1; p < 2 + kTenures; p++) EXPECT_TRUE(s.engine->find(partition(p))) << int{p};
+  for (uint8_t p = 1; p < 2 + kTenures; p++) EXPECT_TRUE(s.engine->replicas().find(partition(p))) << int{p};
 }
 
 // A list of tenures that spans two segments: the first of its parts is needed as long as the last is.
@@ -636,7 +642,7 @@ TEST(Recovery, a_list_of_tenures_in_parts_is_kept_whole) {
   s.files.clear();
   ASSERT_TRUE(s.open());
   EXPECT_TRUE(s.engine->report().index_rebuilt);
-  EXPECT_EQ(s.engine->tenures().size(), kTenures + 1);
+  EXPECT_EQ(s.engine->replicas().all().size(), kTenures + 1);
 }
 
 }  // namespace

@@ -4,6 +4,8 @@
 #include <filesystem>
 #include <random>
 
+#include "cmd/partd/engine/index/page_loader.h"
+#include "cmd/partd/engine/index/readers.h"
 #include "lib/store/index/lmdb/lmdb_index.h"
 #include "lib/store/index/rows.h"
 #include "lib/store/index/runs/run_format.h"
@@ -335,7 +337,7 @@ TEST(SortedRuns, a_cold_get_does_not_use_a_row_that_was_replaced_while_it_waited
     const std::string key = replaced ? "k100007" : "k100008";
     std::string value;
     s.gate.shut.insert(Lane::read);
-    s.engine->get_async(partition(1), key, [&](const auto& found) { value = found.value().value().value; });
+    s.engine->loader().get_async(partition(1), key, [&](const auto& found) { value = found.value().value().value; });
     s.run();
     ASSERT_TRUE(!replaced || s.write(1, key, s.expected[key] = "newer"));
     s.settle();
@@ -394,8 +396,8 @@ TEST(SortedRuns, cold_gets_that_wait_for_a_read_thread_are_all_answered) {
   for (int n = 0; n < 2500; n += 61) {  // in a run, in the tree and absent
     const auto key = "k" + std::to_string(100000 + n);
     wanted[key] = s.expected[key];
-    s.engine->get_async(partition(1), key, [&answers, key](const auto& found) {
-      answers[key] = found.value().value_or(Engine::Fetched{}).value;
+    s.engine->loader().get_async(partition(1), key, [&answers, key](const auto& found) {
+      answers[key] = found.value().value_or(Fetched{}).value;
     });
     s.run();
   }

@@ -1,3 +1,6 @@
+#include "cmd/partd/engine/index/sweeper.h"
+#include "cmd/partd/engine/replicas.h"
+#include "cmd/partd/engine/reshaper.h"
 #include "lib/store/index/runs/run_list.h"
 #include "test/unit/partd/engine/engine_fixture.h"
 
@@ -15,16 +18,16 @@ class Sweeping : public testing::Test, public Store {
     size_t pages = 0;
     std::string from;
     do {
-      engine->sweep(partition(p), {from, select, true},
-                    [&](base::Result<Engine::SweepPage> page) { from = page.value().next; });
+      engine->sweeper().sweep(partition(p), {from, select, true},
+                              [&](base::Result<SweepPage> page) { from = page.value().next; });
       run();
       pages++;
     } while (!from.empty());
     return pages;
   }
   void raise_horizon(uint8_t p, uint64_t to) {
-    const auto keys = engine->find(partition(p))->interval;
-    engine->change_tombstone_state(
+    const auto keys = engine->replicas().find(partition(p))->interval;
+    engine->sweeper().change_state(
         partition(p),
         [=](auto& state) {
           state.raise({{{keys, version(to)}}, {}}, keys);
@@ -42,11 +45,11 @@ TEST_F(Sweeping, erased_rows_leave_the_counts_and_the_cache_and_do_not_return_af
   for (size_t i = 0; i < kSweepPageRows; i++) records.push_back(del(std::to_string(i), 2));
   ASSERT_TRUE(append(1, records));
   EXPECT_EQ(hash(1).hash.tombstone_count, kSweepPageRows);
-  EXPECT_EQ(engine->with_tombstones(), std::vector{partition(1)});
+  EXPECT_EQ(engine->sweeper().with_tombstones(), std::vector{partition(1)});
   for (int i = 0; i < 3; i++) EXPECT_EQ(get(1, "0"), "deleted");
   EXPECT_EQ(erase_where(1, [](std::string_view key, const Found&) { return key != "keep"; }), 2U);
   EXPECT_EQ(get(1, "0"), "none");
-  EXPECT_TRUE(engine->with_tombstones().empty());
+  EXPECT_TRUE(engine->sweeper().with_tombstones().empty());
   ASSERT_TRUE(open());
   EXPECT_EQ(get(1, "0"), "none");
   EXPECT_EQ(hash(1).hash, before);
@@ -85,7 +88,8 @@ TEST_F(Sweeping, a_row_that_is_overwritten_after_it_was_selected_stays) {
   ASSERT_TRUE(append(1, {del("k", 2)}));
   gate.shut = {Lane::read};
   size_t selected = 0;
-  engine->sweep(partition(1), {"", is_tombstone, true}, [&](auto page) { selected = page.value().rows.size(); });
+  engine->sweeper().sweep(partition(1), {"", is_tombstone, true},
+                          [&](auto page) { selected = page.value().rows.size(); });
   run();
   ASSERT_TRUE(write(1, "k", "new"));
   hash(1);
@@ -100,8 +104,8 @@ TEST_F(Sweeping, a_pass_covers_every_extent_of_a_merged_replica) {
   ASSERT_TRUE(create(3, 3, {"m", ""}));
   ASSERT_TRUE(append(2, {del("a", 1)}));
   ASSERT_TRUE(append(3, {del("m", 1)}));
-  ASSERT_TRUE(engine->merge_ends(partition(2), partition(3), id_of<model::AttemptId>(1),
-                                 {partition(4), {4}, assignment(4)}, nullptr));
+  ASSERT_TRUE(engine->reshaper().merge_ends(partition(2), partition(3), id_of<model::AttemptId>(1),
+                                            {partition(4), {4}, assignment(4)}, nullptr));
   EXPECT_EQ(hash(4).hash.tombstone_count, 2U);
   erase_where(4, is_tombstone);
   EXPECT_EQ(hash(4).hash.tombstone_count, 0U);
@@ -114,32 +118,34 @@ TEST_F(Sweeping, an_index_rebuilt_after_a_collection_stays_unverified_through_a_
   kill();
   ASSERT_TRUE(factory.set_aside("lost"));
   ASSERT_TRUE(open());
-  EXPECT_FALSE(engine->find(partition(1))->whole);
-  ASSERT_TRUE(engine->divide(partition(1), id_of<model::AttemptId>(1), "m", {partition(2), {2}, assignment(2)},
-                             {partition(3), {3}, assignment(3)}, nullptr));
-  ASSERT_TRUE(engine->merge_ends(partition(2), partition(3), id_of<model::AttemptId>(2),
-                                 {partition(4), {4}, assignment(4)}, nullptr));
-  EXPECT_TRUE(engine->tombstone_state(partition(4)).unverified);
+  EXPECT_FALSE(engine->replicas().find(partition(1))->whole);
+  ASSERT_TRUE(engine->reshaper().divide(partition(1), id_of<model::AttemptId>(1), "m",
+                                        {partition(2), {2}, assignment(2)}, {partition(3), {3}, assignment(3)},
+                                        nullptr));
+  ASSERT_TRUE(engine->reshaper().merge_ends(partition(2), partition(3), id_of<model::AttemptId>(2),
+                                            {partition(4), {4}, assignment(4)}, nullptr));
+  EXPECT_TRUE(engine->replicas().tombstone_state(partition(4)).unverified);
 }
 
 TEST_F(Sweeping, each_key_keeps_its_horizon_through_a_split_a_merge_and_a_crash) {
   raise_horizon(1, 10);
-  ASSERT_TRUE(engine->divide(partition(1), id_of<model::AttemptId>(1), "m", {partition(2), {2}, assignment(2)},
-                             {partition(3), {3}, assignment(3)}, nullptr));
+  ASSERT_TRUE(engine->reshaper().divide(partition(1), id_of<model::AttemptId>(1), "m",
+                                        {partition(2), {2}, assignment(2)}, {partition(3), {3}, assignment(3)},
+                                        nullptr));
   hash(3);
   raise_horizon(3, 20);
-  ASSERT_TRUE(engine->merge_ends(partition(2), partition(3), id_of<model::AttemptId>(2),
-                                 {partition(4), {4}, assignment(4)}, nullptr));
+  ASSERT_TRUE(engine->reshaper().merge_ends(partition(2), partition(3), id_of<model::AttemptId>(2),
+                                            {partition(4), {4}, assignment(4)}, nullptr));
   run();
   ASSERT_TRUE(open());
-  const auto state = engine->tombstone_state(partition(4));
+  const auto state = engine->replicas().tombstone_state(partition(4));
   EXPECT_EQ(state.horizon.at("a"), version(10));
   EXPECT_EQ(state.horizon.at("m"), version(20));
   EXPECT_EQ(state.floor, version(20));
-  EXPECT_GE(engine->highest_version(), version(20));
+  EXPECT_GE(engine->replicas().highest_version(), version(20));
   hash(4);
   raise_horizon(4, 30);
-  EXPECT_EQ(engine->tombstone_state(partition(4)).horizon.ranges.size(), 1U);
+  EXPECT_EQ(engine->replicas().tombstone_state(partition(4)).horizon.ranges.size(), 1U);
 }
 
 }  // namespace

@@ -1,6 +1,10 @@
 // Tenures through the engine: divide, merge, aside, drop, fill.
 #include <gtest/gtest.h>
 
+#include "cmd/partd/engine/index/readers.h"
+#include "cmd/partd/engine/replicas.h"
+#include "cmd/partd/engine/reshaper.h"
+#include "cmd/partd/engine/tenures.h"
 #include "lib/store/index/direct_reader.h"
 #include "lib/store/index/rows.h"
 #include "test/unit/partd/engine/engine_fixture.h"
@@ -30,8 +34,8 @@ TEST(Divide, both_children_share_the_data_and_take_writes_at_once) {
   ASSERT_TRUE(s.write(1, "n", "n"));  // one still in the overlay
   const auto commits = s.files.commits;
   bool durable = false;
-  const auto at = s.engine->divide(partition(1), kAttempt, "m", child(2, 2), child(3, 3),
-                                   [&](const base::Status& d) { durable = d.has_value(); });
+  const auto at = s.engine->reshaper().divide(partition(1), kAttempt, "m", child(2, 2), child(3, 3),
+                                              [&](const base::Status& d) { durable = d.has_value(); });
   ASSERT_TRUE(at);
   EXPECT_EQ(at->lsn.value, 5U);
   bool acked = false;
@@ -44,10 +48,12 @@ TEST(Divide, both_children_share_the_data_and_take_writes_at_once) {
   const Rows low{{"a", "a"}, {"b", "b"}, {"c", "c"}}, high{{"m", "m"}, {"n", "n"}, {"x", "x"}};
   EXPECT_EQ(s.all(2), low);
   EXPECT_EQ(s.all(3), high);
-  EXPECT_EQ(s.engine->divide(partition(1), kAttempt, "m", child(2, 2), child(3, 3), nullptr).value(), *at);
-  EXPECT_EQ(
-      s.engine->divide(partition(1), id_of<model::AttemptId>(1), "m", child(2, 2), child(3, 3), nullptr).error().code,
-      Code::conflict);
+  EXPECT_EQ(s.engine->reshaper().divide(partition(1), kAttempt, "m", child(2, 2), child(3, 3), nullptr).value(), *at);
+  EXPECT_EQ(s.engine->reshaper()
+                .divide(partition(1), id_of<model::AttemptId>(1), "m", child(2, 2), child(3, 3), nullptr)
+                .error()
+                .code,
+            Code::conflict);
   restart(s);  // before it was applied
   EXPECT_EQ(s.all(2), low);
   EXPECT_EQ(s.all(3), high);
@@ -56,9 +62,9 @@ TEST(Divide, both_children_share_the_data_and_take_writes_at_once) {
   restart(s);  // after
   EXPECT_EQ(s.all(2), low);
   EXPECT_EQ(s.all(3), high);
-  EXPECT_FALSE(s.engine->find(partition(1)));
-  EXPECT_EQ(s.engine->find(partition(2))->interval, (model::Interval{"", "m"}));
-  EXPECT_EQ(s.engine->log_end(partition(3))->lsn.value, 5U);
+  EXPECT_FALSE(s.engine->replicas().find(partition(1)));
+  EXPECT_EQ(s.engine->replicas().find(partition(2))->interval, (model::Interval{"", "m"}));
+  EXPECT_EQ(s.engine->replicas().log_end(partition(3))->lsn.value, 5U);
   EXPECT_EQ(s.write(3, "z", "z").value().value, 6U);
 }
 
@@ -81,7 +87,7 @@ TEST(Divide, crashes_around_it_leave_it_whole_or_undone) {
       }
     };
     for (int i = 0; i < 10; i++) write(1, std::to_string(100 + static_cast<int>(random.below(900))));
-    ASSERT_TRUE(s.engine->divide(partition(1), kAttempt, "5", child(2, 2), child(3, 3), nullptr));
+    ASSERT_TRUE(s.engine->reshaper().divide(partition(1), kAttempt, "5", child(2, 2), child(3, 3), nullptr));
     for (int i = 0; i < 10; i++) {
       const auto key = std::to_string(100 + static_cast<int>(random.below(900)));
       write(key < "5" ? 2 : 3, key);
@@ -91,15 +97,15 @@ TEST(Divide, crashes_around_it_leave_it_whole_or_undone) {
       s.disk.crash(&random);
       ASSERT_TRUE(s.open());
       Rows now;
-      if (s.engine->find(partition(1))) {
+      if (s.engine->replicas().find(partition(1))) {
         now = s.all(1);
-        ASSERT_FALSE(s.engine->find(partition(2)));
+        ASSERT_FALSE(s.engine->replicas().find(partition(2)));
       } else {
         now = s.all(2);
         now.merge(s.all(3));
       }
       for (const auto& [k, v] : acked) ASSERT_TRUE(now.contains(k)) << "seed " << seed << " key " << k;
-      for (const auto& t : s.engine->tenures()) ASSERT_TRUE(t.whole) << "seed " << seed;
+      for (const auto& t : s.engine->replicas().all()) ASSERT_TRUE(t.whole) << "seed " << seed;
       if (random.chance(0.5)) s.settle();
     }
   }
@@ -110,10 +116,10 @@ TEST(Divide, a_child_that_is_not_here_leaves_its_part_with_the_parent_until_drop
   ASSERT_TRUE(s.open());
   ASSERT_TRUE(s.create(1, 1));
   for (const char* k : {"a", "c", "m", "x"}) ASSERT_TRUE(s.write(1, k, k));
-  ASSERT_TRUE(s.engine->divide(partition(1), kAttempt, "m", child(2, 2), child(3, 0), nullptr));
+  ASSERT_TRUE(s.engine->reshaper().divide(partition(1), kAttempt, "m", child(2, 2), child(3, 0), nullptr));
   s.settle();
-  EXPECT_FALSE(s.engine->find(partition(3)));
-  const auto left = s.engine->find(tenure(1, 1));
+  EXPECT_FALSE(s.engine->replicas().find(partition(3)));
+  const auto left = s.engine->replicas().find(tenure(1, 1));
   ASSERT_TRUE(left);
   EXPECT_EQ(left->state, TenureState::aside);
   EXPECT_EQ(left->interval, (model::Interval{"m", ""}));
@@ -122,8 +128,8 @@ TEST(Divide, a_child_that_is_not_here_leaves_its_part_with_the_parent_until_drop
   ASSERT_TRUE(reader.refresh());
   EXPECT_EQ(reader.get(tenure(1, 1), "x").value()->value, "x");
   reader.release();
-  ASSERT_TRUE(s.wait([&](auto done) { return s.engine->drop(tenure(1, 1), done); }));
-  EXPECT_FALSE(s.engine->find(tenure(1, 1)));
+  ASSERT_TRUE(s.wait([&](auto done) { return s.engine->tenures().drop(tenure(1, 1), done); }));
+  EXPECT_FALSE(s.engine->replicas().find(tenure(1, 1)));
   EXPECT_EQ(s.engine->status().trash_tenures, 1U);
   s.clock.at = s.clock.at + std::chrono::hours(25);
   s.settle();
@@ -140,13 +146,13 @@ TEST(Divide, hashes_of_children_are_counted_anew_and_add_up) {
   for (int i = 0; i < 300; i++)
     ASSERT_TRUE(s.write(1, std::to_string(1000 + i), std::string(static_cast<size_t>(i), 'x')));
   const auto whole = s.hash(1);
-  ASSERT_TRUE(s.engine->divide(partition(1), kAttempt, "1100", child(2, 2), child(3, 3), nullptr));
+  ASSERT_TRUE(s.engine->reshaper().divide(partition(1), kAttempt, "1100", child(2, 2), child(3, 3), nullptr));
   ASSERT_TRUE(s.write(2, "1005", "changed"));
   const auto low = s.hash(2), high = s.hash(3);
   EXPECT_EQ(low.hash.record_count + high.hash.record_count, whole.hash.record_count);
   s.settle();
-  EXPECT_TRUE(s.engine->size(partition(3)).exact);
-  EXPECT_EQ(s.engine->size(partition(3)).records, 200U);
+  EXPECT_TRUE(s.engine->readers().size(partition(3)).exact);
+  EXPECT_EQ(s.engine->readers().size(partition(3)).records, 200U);
   EXPECT_EQ(s.hash(2).hash, low.hash);
   Store t;
   ASSERT_TRUE(t.open());
@@ -170,32 +176,34 @@ TEST(Merge, the_target_shares_the_data_of_both_and_takes_writes_at_once) {
   s.settle();
   ASSERT_TRUE(s.write(1, "b", "b"));  // one still in the overlay
   const auto commits = s.files.commits;
-  const auto low = *s.engine->log_end(partition(1)), high = *s.engine->log_end(partition(2));
+  const auto low = *s.engine->replicas().log_end(partition(1)), high = *s.engine->replicas().log_end(partition(2));
   bool durable = false, acked = false;
-  const auto at = s.engine->merge_ends(partition(1), partition(2), kAttempt, child(3, 3),
-                                       [&](const base::Status& d) { durable = d.has_value(); });
+  const auto at = s.engine->reshaper().merge_ends(partition(1), partition(2), kAttempt, child(3, 3),
+                                                  [&](const base::Status& d) { durable = d.has_value(); });
   ASSERT_TRUE(at) << base::to_string(at.error());
   EXPECT_EQ(*at, model::merged_point(low, high));
   EXPECT_EQ(at->lsn.value, 3U);
   ASSERT_EQ(s.append(3, {put("n", "n", s.ms++)}, [&](const auto& r) { acked = r && r->value == 4; })->value, 4U);
   EXPECT_EQ(s.append(1, {put("b", "b", s.ms++)}).error().code, Code::not_found);
-  EXPECT_EQ(s.engine->durable(partition(3))->lsn.value, 0U) << "not before the merge is";
+  EXPECT_EQ(s.engine->replicas().durable(partition(3))->lsn.value, 0U) << "not before the merge is";
   s.run();
   EXPECT_TRUE(durable && acked);
   EXPECT_EQ(s.files.commits, commits);  // no data was touched
   const Rows all{{"a", "a"}, {"b", "b"}, {"c", "c"}, {"m", "m"}, {"n", "n"}, {"x", "x"}, {"y", "y"}};
   EXPECT_EQ(s.all(3), all);
-  EXPECT_EQ(s.engine->merge_ends(partition(1), partition(2), kAttempt, child(3, 3), nullptr).value(), *at);
-  EXPECT_EQ(
-      s.engine->merge_ends(partition(1), partition(2), id_of<model::AttemptId>(1), child(3, 3), nullptr).error().code,
-      Code::conflict);
+  EXPECT_EQ(s.engine->reshaper().merge_ends(partition(1), partition(2), kAttempt, child(3, 3), nullptr).value(), *at);
+  EXPECT_EQ(s.engine->reshaper()
+                .merge_ends(partition(1), partition(2), id_of<model::AttemptId>(1), child(3, 3), nullptr)
+                .error()
+                .code,
+            Code::conflict);
   for (int life = 0; life < 3; life++) {
     restart(s);
     EXPECT_EQ(s.all(3), all);
-    EXPECT_EQ(s.engine->log_end(partition(3))->lsn.value, 4U);
-    EXPECT_EQ(s.engine->find(partition(3))->log_start, *at);
-    EXPECT_FALSE(s.engine->find(partition(1)) || s.engine->find(partition(2)));
-    EXPECT_TRUE(s.engine->find(partition(3))->whole);
+    EXPECT_EQ(s.engine->replicas().log_end(partition(3))->lsn.value, 4U);
+    EXPECT_EQ(s.engine->replicas().find(partition(3))->log_start, *at);
+    EXPECT_FALSE(s.engine->replicas().find(partition(1)) || s.engine->replicas().find(partition(2)));
+    EXPECT_TRUE(s.engine->replicas().find(partition(3))->whole);
     s.settle();
   }
   EXPECT_EQ(s.hash(3).hash.record_count, 7U);
@@ -221,12 +229,13 @@ TEST(Merge, crashes_around_it_leave_it_whole_or_undone) {
     };
     const auto key = [&] { return std::to_string(100 + static_cast<int>(random.below(900))); };
     for (int i = 0; i < 6; i++) write(1, key());
-    ASSERT_TRUE(s.engine->divide(partition(1), kAttempt, "5", child(2, 2), child(3, 3), nullptr));
+    ASSERT_TRUE(s.engine->reshaper().divide(partition(1), kAttempt, "5", child(2, 2), child(3, 3), nullptr));
     for (int i = 0; i < 6; i++) {
       const auto k = key();
       write(k < "5" ? 2 : 3, k);
     }
-    ASSERT_TRUE(s.engine->merge_ends(partition(2), partition(3), id_of<model::AttemptId>(0xbb), child(4, 4), nullptr));
+    ASSERT_TRUE(s.engine->reshaper().merge_ends(partition(2), partition(3), id_of<model::AttemptId>(0xbb), child(4, 4),
+                                                nullptr));
     for (int i = 0; i < 6; i++) write(4, key());
     for (int lives = 0; lives < 2; lives++) {
       s.kill();
@@ -235,14 +244,14 @@ TEST(Merge, crashes_around_it_leave_it_whole_or_undone) {
       Rows now;
       int found = 0;
       for (const uint8_t p : {uint8_t{1}, uint8_t{2}, uint8_t{3}, uint8_t{4}})
-        if (s.engine->find(partition(p))) {
+        if (s.engine->replicas().find(partition(p))) {
           found++;
           now.merge(s.all(p));
         }
-      const bool divided = s.engine->find(partition(2)) && s.engine->find(partition(3));
+      const bool divided = s.engine->replicas().find(partition(2)) && s.engine->replicas().find(partition(3));
       ASSERT_EQ(found, divided ? 2 : 1) << "seed " << seed;
       for (const auto& [k, v] : acked) ASSERT_TRUE(now.contains(k)) << "seed " << seed << " key " << k;
-      for (const auto& t : s.engine->tenures()) ASSERT_TRUE(t.whole) << "seed " << seed;
+      for (const auto& t : s.engine->replicas().all()) ASSERT_TRUE(t.whole) << "seed " << seed;
       if (random.chance(0.5)) s.settle();
     }
   }
@@ -255,22 +264,23 @@ TEST(Merge, a_lost_index_is_made_again_from_the_logs_of_both) {
   ASSERT_TRUE(s.open());
   ASSERT_TRUE(s.create(1, 1));
   for (const char* k : {"a", "c", "m", "x"}) ASSERT_TRUE(s.write(1, k, k));
-  ASSERT_TRUE(s.engine->divide(partition(1), kAttempt, "m", child(2, 2), child(3, 3), nullptr));
+  ASSERT_TRUE(s.engine->reshaper().divide(partition(1), kAttempt, "m", child(2, 2), child(3, 3), nullptr));
   ASSERT_TRUE(s.write(2, "b", "b"));
   ASSERT_TRUE(s.write(3, "z", "z"));
-  ASSERT_TRUE(s.engine->merge_ends(partition(2), partition(3), id_of<model::AttemptId>(0xbb), child(4, 4), nullptr));
+  ASSERT_TRUE(
+      s.engine->reshaper().merge_ends(partition(2), partition(3), id_of<model::AttemptId>(0xbb), child(4, 4), nullptr));
   ASSERT_TRUE(s.write(4, "n", "n"));
   for (int i = 0; i < 10; i++) s.pass(std::chrono::seconds(6));  // the list of tenures is written
   ASSERT_TRUE(s.write(4, "o", "o"));
   const auto rows = s.all(4);
-  const auto end = s.engine->log_end(partition(4));
+  const auto end = s.engine->replicas().log_end(partition(4));
   s.kill();
   s.files.clear();
   ASSERT_TRUE(s.open());
   EXPECT_TRUE(s.engine->report().index_rebuilt);
   EXPECT_EQ(s.all(4), rows);
-  EXPECT_EQ(s.engine->log_end(partition(4)), end);
-  EXPECT_TRUE(s.engine->find(partition(4))->whole);
+  EXPECT_EQ(s.engine->replicas().log_end(partition(4)), end);
+  EXPECT_TRUE(s.engine->replicas().find(partition(4))->whole);
 }
 
 TEST(Tenure, another_assignment_sets_the_old_copy_aside) {
@@ -284,7 +294,7 @@ TEST(Tenure, another_assignment_sets_the_old_copy_aside) {
   EXPECT_EQ(s.write(1, "new", "2").value().value, 1U);
   restart(s);
   EXPECT_EQ(s.all(1), (Rows{{"new", "2"}}));
-  EXPECT_EQ(s.engine->find(tenure(1, 1))->state, TenureState::aside);
+  EXPECT_EQ(s.engine->replicas().find(tenure(1, 1))->state, TenureState::aside);
   s.settle();
   DirectReader reader(s.engine->index());
   ASSERT_TRUE(reader.refresh());
@@ -297,14 +307,14 @@ TEST(Tenure, retag_changes_the_name_only) {
   ASSERT_TRUE(s.open());
   ASSERT_TRUE(s.create(1, 1));
   ASSERT_TRUE(s.write(1, "a", "1"));
-  ASSERT_TRUE(s.wait([&](auto done) { return s.engine->retag(tenure(1, 1), assignment(5), done); }));
-  EXPECT_FALSE(s.engine->find(tenure(1, 1)));
-  ASSERT_TRUE(s.engine->find(tenure(1, 5)));
+  ASSERT_TRUE(s.wait([&](auto done) { return s.engine->tenures().retag(tenure(1, 1), assignment(5), done); }));
+  EXPECT_FALSE(s.engine->replicas().find(tenure(1, 1)));
+  ASSERT_TRUE(s.engine->replicas().find(tenure(1, 5)));
   ASSERT_TRUE(s.write(1, "b", "2"));
   restart(s);
   EXPECT_EQ(s.all(1), (Rows{{"a", "1"}, {"b", "2"}}));
   s.settle();
-  EXPECT_EQ(s.engine->size(partition(1)).records, 2U);
+  EXPECT_EQ(s.engine->readers().size(partition(1)).records, 2U);
 }
 
 TEST(Tenure, a_fill_resumes_where_it_was_durable) {
@@ -313,19 +323,19 @@ TEST(Tenure, a_fill_resumes_where_it_was_durable) {
   ASSERT_TRUE(s.create(1, 1));
   const auto chunk = [&](uint64_t number, const std::string& key, bool last) {
     return s.wait([&](auto done) {
-      return s.engine->ingest(tenure(1, 1), {number, payload_of({put(key, key, 5)}), key, last}, done);
+      return s.engine->tenures().ingest(tenure(1, 1), {number, payload_of({put(key, key, 5)}), key, last}, done);
     });
   };
   ASSERT_TRUE(chunk(7, "b", false));
   restart(s);
-  EXPECT_EQ(s.engine->find(partition(1))->fill.to, "b");
-  EXPECT_EQ(s.engine->find(partition(1))->fill.snapshot, 7U);
+  EXPECT_EQ(s.engine->replicas().find(partition(1))->fill.to, "b");
+  EXPECT_EQ(s.engine->replicas().find(partition(1))->fill.snapshot, 7U);
   ASSERT_TRUE(chunk(7, "b", false));  // said twice
   ASSERT_TRUE(chunk(7, "d", true));
   restart(s);
-  EXPECT_TRUE(s.engine->find(partition(1))->fill.all);
+  EXPECT_TRUE(s.engine->replicas().find(partition(1))->fill.all);
   EXPECT_EQ(s.all(1), (Rows{{"b", "b"}, {"d", "d"}}));
-  EXPECT_EQ(s.engine->log_end(partition(1))->lsn.value, 0U);  // it has no log
+  EXPECT_EQ(s.engine->replicas().log_end(partition(1))->lsn.value, 0U);  // it has no log
   EXPECT_EQ(s.hash(1).hash.record_count, 2U);
 }
 
@@ -334,10 +344,10 @@ TEST(Tenure, versions_that_came_in_a_snapshot_are_known_after_a_restart) {
   ASSERT_TRUE(s.open());
   ASSERT_TRUE(s.create(1, 1));
   ASSERT_TRUE(s.wait([&](auto done) {
-    return s.engine->ingest(tenure(1, 1), {1, payload_of({put("k", "theirs", 5000)}), "k", true}, done);
+    return s.engine->tenures().ingest(tenure(1, 1), {1, payload_of({put("k", "theirs", 5000)}), "k", true}, done);
   }));
   restart(s);
-  EXPECT_GE(s.engine->highest_version(), version(5000));
+  EXPECT_GE(s.engine->replicas().highest_version(), version(5000));
   ASSERT_TRUE(s.append(1, {put("k", "older", 4000)}));  // newer than anything in our log
   s.run();
   EXPECT_EQ(s.get(1, "k"), "theirs");
@@ -365,7 +375,7 @@ TEST(Tenure, a_snapshot_in_chunks_and_the_log_behind_it_give_the_same) {
       s.settle();
     }
     ASSERT_TRUE(t.wait([&](auto done) {
-      return t.engine->ingest(tenure(1, 1), {1, chunk->records, chunk->through_key, chunk->last}, done);
+      return t.engine->tenures().ingest(tenure(1, 1), {1, chunk->records, chunk->through_key, chunk->last}, done);
     }));
   }
   EXPECT_GT(chunks, 8);
@@ -385,7 +395,7 @@ TEST(Tenure, sample_cuts_by_bytes) {
     ASSERT_TRUE(s.write(1, std::to_string(10000 + i), std::string(i < 500 ? 3000 : 1000, 'x')));
   s.settle();
   base::Result<std::vector<std::string>> keys = base::fail(Code::cancelled, "");
-  s.engine->sample(partition(1), 2, [&](auto k) { keys = std::move(k); });
+  s.engine->readers().sample(partition(1), 2, [&](auto k) { keys = std::move(k); });
   s.run();
   ASSERT_TRUE(keys);
   ASSERT_EQ(keys->size(), 1U);
@@ -401,8 +411,8 @@ TEST(Aside, a_copy_set_aside_right_after_a_restart_has_all_of_its_log) {
   ASSERT_TRUE(s.create(1, 1));
   for (const char* k : {"a", "b", "c"}) ASSERT_TRUE(s.write(1, k, k));
   restart(s);
-  ASSERT_TRUE(s.wait([&](auto done) { return s.engine->set_aside(tenure(1, 1), true, done); }));
-  EXPECT_EQ(s.engine->find(tenure(1, 1))->applied.lsn.value, 3U);
+  ASSERT_TRUE(s.wait([&](auto done) { return s.engine->tenures().set_aside(tenure(1, 1), true, done); }));
+  EXPECT_EQ(s.engine->replicas().find(tenure(1, 1))->applied.lsn.value, 3U);
   DirectReader reader(s.engine->index());
   ASSERT_TRUE(reader.refresh());
   EXPECT_TRUE(reader.get(tenure(1, 1), "c").value().has_value());
@@ -414,10 +424,10 @@ TEST(Aside, one_that_was_set_aside_goes_on_under_the_next_assignment) {
   ASSERT_TRUE(s.open());
   ASSERT_TRUE(s.create(1, 1));
   for (const char* k : {"a", "b", "c"}) ASSERT_TRUE(s.write(1, k, k));
-  ASSERT_TRUE(s.wait([&](auto done) { return s.engine->set_aside(tenure(1, 1), true, done); }));
+  ASSERT_TRUE(s.wait([&](auto done) { return s.engine->tenures().set_aside(tenure(1, 1), true, done); }));
   ASSERT_TRUE(s.create(1, 2));
-  EXPECT_FALSE(s.engine->find(tenure(1, 1)));
-  EXPECT_EQ(s.engine->tenures().size(), 1U);
+  EXPECT_FALSE(s.engine->replicas().find(tenure(1, 1)));
+  EXPECT_EQ(s.engine->replicas().all().size(), 1U);
   EXPECT_EQ(s.write(1, "d", "d").value().value, 4U);
   const Rows all{{"a", "a"}, {"b", "b"}, {"c", "c"}, {"d", "d"}};
   EXPECT_EQ(s.all(1), all);
@@ -426,8 +436,8 @@ TEST(Aside, one_that_was_set_aside_goes_on_under_the_next_assignment) {
   s.settle();
   restart(s);
   EXPECT_EQ(s.all(1), all);
-  EXPECT_EQ(s.engine->find(partition(1))->id, tenure(1, 2));
-  EXPECT_TRUE(s.engine->find(partition(1))->whole);
+  EXPECT_EQ(s.engine->replicas().find(partition(1))->id, tenure(1, 2));
+  EXPECT_TRUE(s.engine->replicas().find(partition(1))->whole);
 }
 
 }  // namespace

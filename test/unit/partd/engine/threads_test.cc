@@ -9,6 +9,13 @@
 #include <mutex>
 #include <thread>
 
+#include "cmd/partd/engine/index/page_loader.h"
+#include "cmd/partd/engine/index/readers.h"
+#include "cmd/partd/engine/log/appender.h"
+#include "cmd/partd/engine/log/deduplication.h"
+#include "cmd/partd/engine/log/log_reader.h"
+#include "cmd/partd/engine/log/quorum_logs.h"
+#include "cmd/partd/engine/tenures.h"
 #include "lib/store/index/direct_reader.h"
 #include "lib/store/index/lmdb/lmdb_index.h"
 #include "test/unit/partd/engine/mini_loop.h"
@@ -144,16 +151,17 @@ TEST(Threads, more_reads_at_once_than_the_index_has_slots_for_readers) {
   Daemon d;
   d.start();
   bool made = false;
-  ASSERT_TRUE(d.engine->create({tenure(1, 1), id_of<model::TableUuid>(7), {1}, {}},
-                               [&](const base::Status& s) { made = s.has_value(); }));
+  ASSERT_TRUE(d.engine->tenures().create({tenure(1, 1), id_of<model::TableUuid>(7), {1}, {}},
+                                         [&](const base::Status& s) { made = s.has_value(); }));
   ASSERT_TRUE(d.until([&] { return made; }));
   bool written = false;
-  ASSERT_TRUE(d.engine->append(partition(1), payload_of({put("k", "v", 1000)}), [&](const auto& r) { written = !!r; }));
+  ASSERT_TRUE(d.engine->appender().append(partition(1), payload_of({put("k", "v", 1000)}),
+                                          [&](const auto& r) { written = !!r; }));
   ASSERT_TRUE(d.until([&] { return written; }));
   size_t good = 0, ended = 0;
   constexpr size_t kReads = 2000;
   for (size_t i = 0; i < kReads; i++)
-    d.engine->get_async(partition(1), "k", [&](const auto& found) {
+    d.engine->loader().get_async(partition(1), "k", [&](const auto& found) {
       ended++;
       if (found && *found && (*found)->value == "v") good++;
     });
@@ -170,7 +178,7 @@ TEST(Threads, writers_readers_apply_and_kill_lose_nothing_acknowledged) {
   std::map<std::string, Written> acked;
   // A later write of the key may be there though nobody was told: it came to the disk, and then the process died.
   const auto there = [&](const std::string& key, const Written& w) {
-    auto found = d.engine->get(partition(1), key);
+    auto found = d.engine->readers().get(partition(1), key);
     return found && *found &&
            ((*found)->version > w.version || ((*found)->version == w.version && (*found)->value == w.value));
   };
@@ -180,8 +188,8 @@ TEST(Threads, writers_readers_apply_and_kill_lose_nothing_acknowledged) {
     d.start();
     if (life == 0) {
       bool made = false;
-      ASSERT_TRUE(d.engine->create({tenure(1, 1), id_of<model::TableUuid>(7), {1}, {}},
-                                   [&](const base::Status& s) { made = s.has_value(); }));
+      ASSERT_TRUE(d.engine->tenures().create({tenure(1, 1), id_of<model::TableUuid>(7), {1}, {}},
+                                             [&](const base::Status& s) { made = s.has_value(); }));
       ASSERT_TRUE(d.until([&] { return made; }));
     }
     for (const auto& [key, w] : acked) ASSERT_TRUE(there(key, w)) << key;
@@ -194,11 +202,11 @@ TEST(Threads, writers_readers_apply_and_kill_lose_nothing_acknowledged) {
         const auto key = std::to_string(random.below(5000));
         const auto value = std::string(random.below(1500), static_cast<char>('a' + written % 26));
         const auto stamp = ms++;
-        auto r = d.engine->append(partition(1), payload_of({put(key, value, stamp)}),
-                                  [&, key, value, stamp](const auto& lsn) {
-                                    under_way--;
-                                    if (lsn) acked[key] = {value, version(stamp)};
-                                  });
+        auto r = d.engine->appender().append(partition(1), payload_of({put(key, value, stamp)}),
+                                             [&, key, value, stamp](const auto& lsn) {
+                                               under_way--;
+                                               if (lsn) acked[key] = {value, version(stamp)};
+                                             });
         if (!r) {
           EXPECT_EQ(r.error().code, base::Code::overloaded);
           break;
@@ -207,7 +215,8 @@ TEST(Threads, writers_readers_apply_and_kill_lose_nothing_acknowledged) {
         written++;
       }
       if (written % 50 == 0)
-        d.engine->scan_async(partition(1), {}, [&](const auto& rows) { scanned += rows ? rows->rows.size() : 0; });
+        d.engine->readers().scan_async(partition(1), {},
+                                       [&](const auto& rows) { scanned += rows ? rows->rows.size() : 0; });
       return written == 4000 && (life % 2 == 0 || under_way == 0);
     }));
     ASSERT_EQ(d.fatal, "");
@@ -244,8 +253,8 @@ TEST(Threads, series_of_a_quorum_table_lie_in_a_real_index_and_come_back) {
     d.start();
     if (life == 0) {
       bool made = false;
-      ASSERT_TRUE(d.engine->create({tenure(1, 1), id_of<model::TableUuid>(7), {1}, {}, LogMode::quorum},
-                                   [&](const base::Status& s) { made = s.has_value(); }));
+      ASSERT_TRUE(d.engine->tenures().create({tenure(1, 1), id_of<model::TableUuid>(7), {1}, {}, LogMode::quorum},
+                                             [&](const base::Status& s) { made = s.has_value(); }));
       ASSERT_TRUE(d.until([&] { return made; }));
     }
     const uint64_t until = n + kWrites;
@@ -253,21 +262,21 @@ TEST(Threads, series_of_a_quorum_table_lie_in_a_real_index_and_come_back) {
     ASSERT_TRUE(d.until([&] {
       while (under_way < 64 && n < until) {
         const uint64_t client = 1 + n % kClients, number = 1 + n / kClients;
-        const auto first = d.engine->quorum_log(partition(1))->end.lsn.next();
-        auto built =
-            d.engine->build(partition(1), {model::BlockKind::data, {1}, d.engine->quorum_log(partition(1))->commit},
-                            quorum_payload({1}, first, {{"k" + std::to_string(client), "v"}}, {client, number}),
-                            [&, client, number, first](const base::Result<model::LogPoint>& point) {
-                              under_way--;
-                              ASSERT_TRUE(point);
-                              ASSERT_TRUE(d.engine->commit(partition(1), first));
-                              committed[client] = number;
-                              const auto known = d.engine->series(partition(1), client);
-                              ASSERT_TRUE(known) << base::to_string(known.error());
-                              const auto* entry = known->window.find(number);
-                              ASSERT_NE(entry, nullptr);
-                              EXPECT_EQ(entry->outcome.lsn, first);
-                            });
+        const auto first = d.engine->quorum_logs().state(partition(1))->end.lsn.next();
+        auto built = d.engine->quorum_logs().build(
+            partition(1), {model::BlockKind::data, {1}, d.engine->quorum_logs().state(partition(1))->commit},
+            quorum_payload({1}, first, {{"k" + std::to_string(client), "v"}}, {client, number}),
+            [&, client, number, first](const base::Result<model::LogPoint>& point) {
+              under_way--;
+              ASSERT_TRUE(point);
+              ASSERT_TRUE(d.engine->quorum_logs().commit(partition(1), first));
+              committed[client] = number;
+              const auto known = d.engine->deduplication().series(partition(1), client);
+              ASSERT_TRUE(known) << base::to_string(known.error());
+              const auto* entry = known->window.find(number);
+              ASSERT_NE(entry, nullptr);
+              EXPECT_EQ(entry->outcome.lsn, first);
+            });
         if (!built) {
           EXPECT_EQ(built.error().code, base::Code::overloaded);
           break;
@@ -281,12 +290,12 @@ TEST(Threads, series_of_a_quorum_table_lie_in_a_real_index_and_come_back) {
     d.stop();
   }
   d.start();
-  ASSERT_TRUE(d.engine->commit(partition(1), d.engine->quorum_log(partition(1))->end.lsn));
+  ASSERT_TRUE(d.engine->quorum_logs().commit(partition(1), d.engine->quorum_logs().state(partition(1))->end.lsn));
   bool drained = false;
   d.engine->drain([&](const base::Status&) { drained = true; });
   ASSERT_TRUE(d.until([&] { return drained; }));
   for (const auto& [client, number] : committed) {
-    const auto known = d.engine->series(partition(1), client);
+    const auto known = d.engine->deduplication().series(partition(1), client);
     ASSERT_TRUE(known);
     EXPECT_NE(known->window.find(number), nullptr);
     EXPECT_EQ(known->window.entries().size(), model::kSeriesWindow);
@@ -317,23 +326,23 @@ TEST(Threads, old_blocks_are_read_while_segments_are_written_retired_and_used_ag
   d.config.retention_bytes = uint64_t{3} << 20;  // three segments
   d.start();
   bool made = false;
-  ASSERT_TRUE(d.engine->create({tenure(1, 1), id_of<model::TableUuid>(7), {1}, {}, LogMode::quorum},
-                               [&](const base::Status& s) { made = s.has_value(); }));
+  ASSERT_TRUE(d.engine->tenures().create({tenure(1, 1), id_of<model::TableUuid>(7), {1}, {}, LogMode::quorum},
+                                         [&](const base::Status& s) { made = s.has_value(); }));
   ASSERT_TRUE(d.until([&] { return made; }));
   constexpr uint64_t kBlocks = 6000, kStreams = 6, kBack = 2500;  // of 2 KiB: a dozen segments
   std::map<model::Lsn, uint32_t> built;
   base::SeededRandom random(1);
   uint64_t writing = 0, streaming = 0, read = 0;
   const auto write = [&] {
-    const auto first = d.engine->quorum_log(partition(1))->end.lsn.next();
-    const auto block =
-        d.engine->build(partition(1), {model::BlockKind::data, {1}, d.engine->quorum_log(partition(1))->commit},
-                        quorum_payload({1}, first, {{"k" + std::to_string(first.value % 100), std::string(2000, 'v')}}),
-                        [&, first](const base::Result<model::LogPoint>& point) {
-                          writing--;
-                          ASSERT_TRUE(point);
-                          ASSERT_TRUE(d.engine->commit(partition(1), first));
-                        });
+    const auto first = d.engine->quorum_logs().state(partition(1))->end.lsn.next();
+    const auto block = d.engine->quorum_logs().build(
+        partition(1), {model::BlockKind::data, {1}, d.engine->quorum_logs().state(partition(1))->commit},
+        quorum_payload({1}, first, {{"k" + std::to_string(first.value % 100), std::string(2000, 'v')}}),
+        [&, first](const base::Result<model::LogPoint>& point) {
+          writing--;
+          ASSERT_TRUE(point);
+          ASSERT_TRUE(d.engine->quorum_logs().commit(partition(1), first));
+        });
     if (block) built[first] = block->header_crc;
     if (block) writing++;
     return block.has_value();
@@ -343,7 +352,7 @@ TEST(Threads, old_blocks_are_read_while_segments_are_written_retired_and_used_ag
     auto old = std::make_shared<OldBlocks>();
     old->from = {last - back};
     streaming++;
-    d.engine->stream_log(
+    d.engine->log_reader().stream_log(
         partition(1), old->from, size_t{128} << 10,
         [old](const model::BlockHeader& h, std::string_view) { old->headers.push_back(h); }, nullptr,
         [&, old](const base::Status& s) {

@@ -6,6 +6,8 @@
 #include <algorithm>
 #include <iterator>
 
+#include "cmd/partd/engine/index/index_integrity.h"
+#include "cmd/partd/engine/index/readers.h"
 #include "lib/common/base/random.h"
 #include "test/unit/partd/engine/engine_fixture.h"
 
@@ -47,7 +49,7 @@ class RunStore : public Store {
     range.reverse = reverse;
     range.records_max = limit;
     Keys keys;
-    const auto end = engine->scan(partition(1), range, [&](std::string_view k, const Found&) {
+    const auto end = engine->readers().scan(partition(1), range, [&](std::string_view k, const Found&) {
       keys.emplace_back(k);
       return true;
     });
@@ -114,8 +116,8 @@ TEST(TombstoneRuns, a_record_from_a_repair_is_found) {
   s.flush();
   s.first(1);
   const auto key = RunStore::key(700);
-  ASSERT_TRUE(s.engine->replace(partition(1), {key, key + '\0'}, payload_of({put(key, "v", s.ms++)}),
-                                [](const base::Status& status) { EXPECT_TRUE(status); }));
+  ASSERT_TRUE(s.engine->integrity().replace(partition(1), {key, key + '\0'}, payload_of({put(key, "v", s.ms++)}),
+                                            [](const base::Status& status) { EXPECT_TRUE(status); }));
   s.run();
   EXPECT_EQ(s.first(1), RunStore::Keys{key});
 }

@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 
 #include "cmd/partd/engine/index/trash_reader.h"
+#include "cmd/partd/engine/tenures.h"
 #include "test/unit/partd/engine/quorum_fixture.h"
 
 namespace cantle::store {
@@ -19,7 +20,7 @@ TEST(Trash, holds_a_record_that_was_committed_after_the_last_flush) {
   s.engine->drain(nullptr);
   s.run();
   ASSERT_TRUE(s.commit(3));
-  ASSERT_TRUE(s.wait([&](auto done) { return s.engine->drop(tenure(1, 1), done); }));
+  ASSERT_TRUE(s.wait([&](auto done) { return s.engine->tenures().drop(tenure(1, 1), done); }));
 
   const auto reader = s.engine->index().reader();
   ASSERT_TRUE(reader->renew());
@@ -44,7 +45,7 @@ TEST(Trash, reports_an_uncommitted_block_that_arrived_after_the_last_flush) {
   ASSERT_TRUE(s.build(1, "b", "2"));
   s.run();
   s.lose_power();
-  ASSERT_TRUE(s.wait([&](auto done) { return s.engine->drop(tenure(1, 1), done); }));
+  ASSERT_TRUE(s.wait([&](auto done) { return s.engine->tenures().drop(tenure(1, 1), done); }));
 
   const auto reader = s.engine->index().reader();
   ASSERT_TRUE(reader->renew());

@@ -5,7 +5,13 @@
 
 #include <set>
 
+#include "cmd/partd/engine/index/reclaimer.h"
 #include "cmd/partd/engine/index/txn_rows.h"
+#include "cmd/partd/engine/log/quorum_logs.h"
+#include "cmd/partd/engine/reshaper.h"
+#include "cmd/partd/engine/snapshot_installer.h"
+#include "cmd/partd/engine/snapshots.h"
+#include "cmd/partd/engine/tenures.h"
 #include "test/support/encoding.h"
 #include "test/unit/partd/engine/quorum_fixture.h"
 
@@ -30,7 +36,8 @@ class TxnStore : public QuorumStore {
     std::string payload;
     wire::append_record(payload, wire::view_of(record));
     ASSERT_TRUE(wire::stamp_records(payload, {1}, log().end.lsn.next()));
-    ASSERT_TRUE(engine->build(partition(1), {model::BlockKind::data, {1}, log().commit}, payload, nullptr));
+    ASSERT_TRUE(
+        engine->quorum_logs().build(partition(1), {model::BlockKind::data, {1}, log().commit}, payload, nullptr));
     run();
     if (committed) {
       ASSERT_TRUE(commit(log().end.lsn.value));
@@ -50,10 +57,11 @@ class TxnStore : public QuorumStore {
   }
   // At "m", into the partitions 2 and 3.
   void split() {
-    ASSERT_TRUE(engine->build(partition(1), {model::BlockKind::cut, {1}, log().commit}, std::string(16, 'a'), nullptr));
+    ASSERT_TRUE(engine->quorum_logs().build(partition(1), {model::BlockKind::cut, {1}, log().commit},
+                                            std::string(16, 'a'), nullptr));
     run();
-    ASSERT_TRUE(engine->divide_at(partition(1), log().end, attempt, "m", {partition(2), {2}, assignment(2)},
-                                  {partition(3), {3}, assignment(3)}, nullptr));
+    ASSERT_TRUE(engine->reshaper().divide_at(partition(1), log().end, attempt, "m", {partition(2), {2}, assignment(2)},
+                                             {partition(3), {3}, assignment(3)}, nullptr));
     run();
   }
   HeldKeys locked(uint8_t p = 1) const {
@@ -181,9 +189,9 @@ TEST(TxnEntries, a_dropped_replica_frees_them_with_its_records) {
     s.lock("logged");
     s.add(model::txn_put_record("home", {TxnEntryKind::decision, s.attempt}));
     ASSERT_GT(s.engine->txn_entries().bytes(), 0U);
-    ASSERT_TRUE(s.wait([&](auto done) { return s.engine->drop(tenure(1, 1), done); }));
+    ASSERT_TRUE(s.wait([&](auto done) { return s.engine->tenures().drop(tenure(1, 1), done); }));
     if (restart) s.lose_power();
-    s.engine->purge_trash({}, [](const base::Status& purged) { EXPECT_TRUE(purged); });
+    s.engine->reclaimer().purge_trash({}, [](const base::Status& purged) { EXPECT_TRUE(purged); });
     s.settle();
     EXPECT_TRUE(s.engine->txn_entries().empty());
     EXPECT_EQ(s.engine->txn_entries().bytes(), 0U);
@@ -222,7 +230,7 @@ TEST(TxnEntries, only_those_of_live_replicas_count_against_the_limit) {
   s.split();
   base::Instant now{std::chrono::seconds(1)};
   EXPECT_TRUE(s.engine->txn_entries().live_bytes_exceed(small, now));
-  ASSERT_TRUE(s.wait([&](auto done) { return s.engine->drop(tenure(3, 3), done); }));
+  ASSERT_TRUE(s.wait([&](auto done) { return s.engine->tenures().drop(tenure(3, 3), done); }));
   for (int life = 0; life < 2; life++) {
     now = now + std::chrono::seconds(1);
     ASSERT_GT(s.engine->txn_entries().bytes(), small);
@@ -243,14 +251,14 @@ TEST(TxnEntries, a_snapshot_brings_them_in_parts_and_replaces_the_old_ones) {
   size_t parts = 0;
   for (model::SnapshotPlace place; !place.all; parts++) {
     base::Result<model::QuorumSnapshotPart> part = base::fail(base::Code::cancelled, "no answer");
-    from.engine->read_snapshot(partition(1), place, 200, [&](auto got) { part = std::move(got); });
+    from.engine->snapshots().read_snapshot(partition(1), place, 200, [&](auto got) { part = std::move(got); });
     from.run();
     ASSERT_TRUE(part);
-    ASSERT_TRUE(to.wait([&](auto done) { return to.engine->refill(partition(1), *part, done); }));
+    ASSERT_TRUE(to.wait([&](auto done) { return to.engine->installer().refill(partition(1), *part, done); }));
     place = part->place;
   }
   EXPECT_GE(parts, keys.size());
-  ASSERT_TRUE(to.wait([&](auto done) { return to.engine->install(partition(1), done); }));
+  ASSERT_TRUE(to.wait([&](auto done) { return to.engine->installer().install(partition(1), done); }));
   EXPECT_EQ(to.locked(), keys);
   for (int i = 0; i < 5; i++) {
     to.engine->tick();
