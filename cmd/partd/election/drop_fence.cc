@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "lib/common/model/map/table_config.h"
+#include "lib/control/task/task_session.h"
 
 namespace cantle::coord {
 
@@ -11,26 +12,23 @@ void DropFence::check(const model::TableUuid& table, const std::string& director
   if (session_.connected() && state.confirmed_session == session_.session_id()) return done(base::ok());
   state.waiting.push_back(std::move(done));
   if (state.waiting.size() > 1) return;
-  session_.sync(layout_.dropped(), lifetime_.guard([this, table, directory](const base::Status& synced) {
-    if (!synced) return finish(table, false);
-    const auto read = [this, table, directory, session = session_.session_id()](const base::Result<Stat>& marker) {
-      const bool same_session = session_.connected() && session_.session_id() == session;
-      const bool absent = same_session && !marker && marker.error().code == base::Code::not_found;
-      if (!absent || directory.empty()) return finish(table, absent);
-      check_owner(table, directory, session);
-    };
-    session_.exists(layout_.dropped(table), nullptr, lifetime_.guard(read));
-  }));
+  tasks_.run(confirm(table, directory),
+             [this, table](const base::Result<bool>& confirmed) { finish(table, confirmed.value_or(false)); });
 }
 
-// A damaged TableConfig must not stop elections.
-void DropFence::check_owner(const model::TableUuid& table, const std::string& directory, uint64_t session) {
-  const auto read = [this, table, session](const base::Result<Node>& node) {
-    if (!node || !session_.connected() || session_.session_id() != session) return finish(table, false);
-    const auto config = model::parse_table_config(node->value);
-    finish(table, !config || config->table_uuid == table);
+io::Task<bool> DropFence::confirm(model::TableUuid table, std::string directory) {
+  TaskSession session(session_);
+  CO_TRY(co_await session.sync(layout_.dropped()));
+  const auto same_session = [this, id = session_.session_id()] {
+    return session_.connected() && session_.session_id() == id;
   };
-  session_.get(layout_.config(directory), nullptr, lifetime_.guard(read));
+  const auto marker =
+      co_await io::await_result<Stat>([&](auto done) { session_.exists(layout_.dropped(table), nullptr, done); });
+  const bool absent = same_session() && !marker && marker.error().code == base::Code::not_found;
+  if (!absent || directory.empty()) co_return absent;
+  CO_TRY_ASSIGN(const auto node, co_await session.get(layout_.config(directory)));
+  const auto config = model::parse_table_config(node.value);  // a damaged one must not stop elections
+  co_return same_session() && (!config || config->table_uuid == table);
 }
 
 void DropFence::forget(const model::TableUuid& table) {

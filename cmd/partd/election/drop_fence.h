@@ -11,9 +11,9 @@
 #include <string>
 #include <vector>
 
-#include "lib/common/base/lifetime.h"
 #include "lib/common/coord/coord.h"
 #include "lib/common/coord/layout.h"
+#include "lib/common/io/task.h"
 
 namespace cantle::coord {
 
@@ -31,13 +31,13 @@ class DropFence {
     uint64_t confirmed_session = 0;
     std::vector<Done<base::Nothing>> waiting;
   };
-  void check_owner(const model::TableUuid& table, const std::string& directory, uint64_t session);
+  io::Task<bool> confirm(model::TableUuid table, std::string directory);
   void finish(const model::TableUuid& table, bool confirmed);
 
   Session& session_;
   Layout layout_;
   std::map<model::TableUuid, Table> tables_;
-  base::Lifetime lifetime_;
+  io::Tasks tasks_;
 };
 
 }  // namespace cantle::coord

@@ -6,6 +6,7 @@
 #include "lib/common/model/access/policy.h"
 #include "lib/common/model/messages/methods.h"
 #include "lib/common/wire/codec.h"
+#include "lib/control/task/task_session.h"
 
 namespace cantle::partd {
 
@@ -35,28 +36,30 @@ base::Status JobReports::serve(const rpc::Call& call, const rpc::Responder& resp
     for (const auto& table : *job.standby_tables) TRY(model::validate_table_name(table));
   }
   job.problem = base::printable(job.problem.substr(0, model::kJobProblemMax));
+  tasks_.run(save(std::move(job)),
+             [responder](const base::Status& saved) { saved ? responder.ok() : responder.fail(saved.error()); });
+  return base::ok();
+}
+
+io::Task<> JobReports::save(model::Job job) {
+  coord::TaskSession session(session_);
   const auto path = directory_ + "/" + job.name;
-  session_.get(path, nullptr, lifetime_.guard([this, job, path, responder](const auto& node) mutable {
-    if (!node) return node.error().code == base::Code::not_found ? add(job, responder) : responder.fail(node.error());
+  const auto node = co_await session.get(path);
+  if (node) {
     const auto stored = coord::parse_job(job.name, node->value);
     if (job.instant_ms == 0) job.lag_ms = stored.lag_ms;
     if (job.instant_ms == 0) job.instant_ms = stored.instant_ms;
     if (job.gap_ms == 0) job.gap_ms = stored.gap_ms;
     if (!job.standby_tables) job.standby_tables = stored.standby_tables;
-    session_.set(path, coord::job_text(job), node->stat.version,
-                 [responder](const auto& set) { set ? responder.ok() : responder.fail(set.error()); });
-  }));
-  return base::ok();
-}
-
-void JobReports::add(const model::Job& job, const rpc::Responder& responder) {
+    CO_TRY(co_await session.set(path, coord::job_text(job), node->stat.version));
+    co_return base::ok();
+  }
+  if (node.error().code != base::Code::not_found) co_return base::fail(node.error());
   session_.create(directory_, "", coord::CreateMode::persistent, [](const auto&) {});  // it may exist
-  session_.children(directory_, nullptr, lifetime_.guard([this, job, responder](const auto& children) {
-    if (!children) return responder.fail(children.error());
-    if (children->names.size() >= model::kJobsMax) return responder.fail(coord::too_many_jobs());
-    session_.create(directory_ + "/" + job.name, coord::job_text(job), coord::CreateMode::persistent,
-                    [responder](const auto& made) { made ? responder.ok() : responder.fail(made.error()); });
-  }));
+  CO_TRY_ASSIGN(const auto children, co_await session.children(directory_));
+  if (children.names.size() >= model::kJobsMax) co_return base::fail(coord::too_many_jobs());
+  CO_TRY(co_await session.create(path, coord::job_text(job)));
+  co_return base::ok();
 }
 
 void JobReports::refresh() {

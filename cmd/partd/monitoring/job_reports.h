@@ -6,6 +6,7 @@
 
 #include "lib/common/base/lifetime.h"
 #include "lib/common/coord/coord.h"
+#include "lib/common/io/task.h"
 #include "lib/common/io/timer.h"
 #include "lib/common/metrics/scrape.h"
 #include "lib/common/rpc/server.h"
@@ -25,13 +26,14 @@ class JobReports {
 
  private:
   base::Status serve(const rpc::Call& call, const rpc::Responder& responder);
-  void add(const model::Job& job, const rpc::Responder& responder);
+  io::Task<> save(model::Job job);
   void refresh();
 
   coord::Session& session_;
   std::string directory_;
   std::map<std::string, model::Job> jobs_;
   io::Timer timer_;
+  io::Tasks tasks_;
   base::Lifetime lifetime_;
 };
 

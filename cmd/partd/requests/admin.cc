@@ -154,33 +154,28 @@ void Admin::serve_sample(const rpc::Call& call, rpc::Responder responder) {
   if (request->points == 0 || request->points > model::kSamplePointsMax)
     return responder.fail({Code::invalid, "points must be 1 to " + std::to_string(model::kSamplePointsMax)});
   if (!know(request->table, call, responder, &Admin::serve_sample)) return;
-  const auto partition = request->partition;
-  if (!storage_.engine().replicas().find(partition))
-    return responder.fail({Code::not_found, "this server has no replica of the partition"});
-  // What is still in memory alone is sampled too.
-  storage_.engine().drain(lifetime_.guard([this, partition, points = request->points, responder](base::Status drained) {
-    if (!drained) return responder.fail(drained.error());
-    storage_.engine().readers().sample(
-        partition, points + 1,
-        lifetime_.guard([this, partition, points, responder](base::Result<std::vector<std::string>> keys) {
-          if (!keys) return responder.fail(keys.error());
-          auto reply = sampled(partition, points, *keys);
-          reply ? responder.ok(wire::encode(*reply)) : responder.fail(reply.error());
-        }));
-  }));
+  tasks_.run(sample(request->partition, request->points), [responder](const base::Result<model::SampleReply>& reply) {
+    reply ? responder.ok(wire::encode(*reply)) : responder.fail(reply.error());
+  });
 }
 
-base::Result<model::SampleReply> Admin::sampled(const model::PartitionId& partition, uint32_t points,
-                                                const std::vector<std::string>& keys) {
+io::Task<model::SampleReply> Admin::sample(model::PartitionId partition, uint32_t points) {
+  auto& engine = storage_.engine();
+  if (!engine.replicas().find(partition))
+    co_return base::fail(Code::not_found, "this server has no replica of the partition");
+  // Flushing first includes the records that are only in the memtable.
+  CO_TRY(co_await io::await_result([&](auto done) { engine.drain(done); }));
+  const auto read_keys = [&](auto done) { engine.readers().sample(partition, points + 1, done); };
+  CO_TRY_ASSIGN(const auto keys, co_await io::await_result<std::vector<std::string>>(read_keys));
   model::SampleReply reply;
-  const auto size = storage_.engine().readers().size(partition);
+  const auto size = engine.readers().size(partition);
   reply.bytes = size.bytes;
   reply.records = size.records;
   for (const bool reverse : {false, true}) {
     store::ScanRange one;
     one.reverse = reverse;
     one.records_max = 1;
-    TRY(storage_.engine().readers().scan(partition, one, [&](std::string_view key, const store::Found&) {
+    CO_TRY(engine.readers().scan(partition, one, [&](std::string_view key, const store::Found&) {
       (reverse ? reply.last : reply.first) = std::string(key);
       return true;
     }));
@@ -191,7 +186,7 @@ base::Result<model::SampleReply> Admin::sampled(const model::PartitionId& partit
       continue;
     reply.points.push_back({keys[i], size.bytes * (i + 1) / (points + 1)});
   }
-  return reply;
+  co_return reply;
 }
 
 void Admin::serve_drop(const model::DropRequest& request, const rpc::Responder& responder) {

@@ -4,6 +4,7 @@
 #include "cmd/partd/cluster/membership.h"
 #include "cmd/partd/requests/parked_requests.h"
 #include "lib/common/base/lifetime.h"
+#include "lib/common/io/task.h"
 #include "lib/common/rpc/typed.h"
 
 namespace cantle::partd {
@@ -33,8 +34,7 @@ class Admin {
   void serve_tables(const rpc::Call& call, const rpc::Responder& responder);
   void serve_hash(const rpc::Call& call, rpc::Responder responder);
   void serve_sample(const rpc::Call& call, rpc::Responder responder);
-  base::Result<model::SampleReply> sampled(const model::PartitionId& partition, uint32_t points,
-                                           const std::vector<std::string>& keys);
+  io::Task<model::SampleReply> sample(model::PartitionId partition, uint32_t points);
   void serve_drop(const model::DropRequest& request, const rpc::Responder& responder);
   void serve_drain(const model::DrainRequest& request, const rpc::Reply<model::DrainReply>& responder);
   void serve_quorum_report(const model::QuorumReportRequest& request,
@@ -50,6 +50,7 @@ class Admin {
   ParkedRequests& parked_;
   PushHost& push_;
   Quorum& quorum_;
+  io::Tasks tasks_;
   base::Lifetime lifetime_;
 };
 

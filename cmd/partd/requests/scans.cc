@@ -445,14 +445,14 @@ void Scans::count_or_scan_page(const ScanPlan& plan, const rpc::Responder& respo
     return scan_page(plan, responder);
   CountRequest request{*plan.pin,           {plan.range.from, plan.range.to}, plan.keys.mapping,
                        plan.keys.user_keys, *plan.request.count_except,       plan.as_of};
-  const auto answer = [this, plan, responder, at = plan.pin->at()](const Counted& counted) {
-    if (counted.resume && *counted.resume <= plan.range.from) return scan_page(plan, responder);
-    if (!counted.resume) end_snapshot(plan);
-    const auto cursor = plan.cursor(counted.resume.has_value(), counted.resume.value_or(""));
+  const auto answer = [this, plan, responder, at = plan.pin->at()](const base::Result<Counted>& counted) {
+    if (counted->resume && *counted->resume <= plan.range.from) return scan_page(plan, responder);
+    if (!counted->resume) end_snapshot(plan);
+    const auto cursor = plan.cursor(counted->resume.has_value(), counted->resume.value_or(""));
     responder.ok(wire::encode(model::ScanReply{
-        .records = {}, .cursor = cursor, .lsn = at, .txnseq = plan.txnseq, .counted = counted.records}));
+        .records = {}, .cursor = cursor, .lsn = at, .txnseq = plan.txnseq, .counted = counted->records}));
   };
-  count_snapshot(loop_, engine_, std::move(request), lifetime_.guard(answer));
+  io::spawn(count_snapshot(loop_, engine_, std::move(request)), lifetime_.guard(answer));
 }
 
 void Scans::end_snapshot(const ScanPlan& plan) {

@@ -2,7 +2,6 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
 #include <optional>
 #include <string>
 #include <vector>
@@ -10,6 +9,7 @@
 #include "cmd/partd/engine/engine.h"
 #include "cmd/partd/engine/index/pins.h"
 #include "lib/common/io/loop.h"
+#include "lib/common/io/task.h"
 #include "lib/common/model/key_mapping.h"
 
 namespace cantle::partd {
@@ -28,7 +28,7 @@ struct Counted {
 };
 
 // It stops after a bounded amount of work, and before an expired or unreadable record, which need an ordinary scan.
-// `done` may be called from inside the call.
-void count_snapshot(io::Loop& loop, store::Engine& engine, CountRequest request, std::function<void(Counted)> done);
+// The task never fails.
+io::Task<Counted> count_snapshot(io::Loop& loop, store::Engine& engine, CountRequest request);
 
 }  // namespace cantle::partd

@@ -133,28 +133,29 @@ void HorizonGuard::open_stream(const model::BulkBegin& message, const store::Don
     return done(base::fail(Code::unavailable, "the replica is discarding outdated records; retry later"));
   waiting.emplace_back(message, done);
   if (waiting.size() > 1) return;
-  const bool outdated = opening == Opening::discard;
   push_.input(push::VersionSeen{raised.floor});
-  const auto change = [horizon, keys, outdated](model::TombstoneState& stored) {
+  tasks_.run(adopt(partition, horizon, keys, opening == Opening::discard),
+             std::bind_front(&HorizonGuard::finish, this, partition));
+}
+
+io::Task<> HorizonGuard::adopt(model::PartitionId partition, model::Horizon horizon, model::Interval keys,
+                               bool outdated) {
+  auto& sweeper = engine_.sweeper();
+  const auto raise = [horizon, keys, outdated](model::TombstoneState& stored) {
     stored.raise(horizon, keys);
     stored.unverified = outdated;
   };
-  engine_.sweeper().change_state(partition, change, lifetime_.guard([=, this](const base::Status& s) {
-    if (s && outdated) return discard(partition, horizon, "");
-    finish(partition, s);
-  }));
-}
+  CO_TRY(co_await io::await_result([&](auto done) { sweeper.change_state(partition, raise, done); }));
+  if (!outdated) co_return base::ok();
 
-void HorizonGuard::discard(const model::PartitionId& partition, const model::Horizon& horizon, std::string from) {
   const auto select = [horizon](std::string_view key, const store::Found& f) { return f.version <= horizon.at(key); };
-  const auto swept = lifetime_.guard([=, this](base::Result<store::SweepPage> page) {
-    if (!page) return finish(partition, base::fail(page.error()));
-    if (!page->next.empty()) return discard(partition, horizon, std::move(page->next));
-    const auto verified = [](model::TombstoneState& state) { state.unverified = false; };
-    engine_.sweeper().change_state(partition, verified,
-                                   lifetime_.guard([this, partition](const base::Status& s) { finish(partition, s); }));
-  });
-  engine_.sweeper().sweep(partition, {std::move(from), select, true}, swept);
+  store::SweepPage page;
+  const auto erase_next = [&](auto done) { sweeper.sweep(partition, {page.next, select, true}, done); };
+  do {
+    CO_TRY_ASSIGN(page, co_await io::await_result<store::SweepPage>(erase_next));
+  } while (!page.next.empty());
+  const auto verified = [](model::TombstoneState& state) { state.unverified = false; };
+  co_return co_await io::await_result([&](auto done) { sweeper.change_state(partition, verified, done); });
 }
 
 void HorizonGuard::finish(const model::PartitionId& partition, const base::Status& status) {

@@ -9,7 +9,7 @@
 #include "cmd/partd/push/push_host.h"
 #include "cmd/partd/tombstones/logic/fence.h"
 #include "cmd/partd/tombstones/logic/opening.h"
-#include "lib/common/base/lifetime.h"
+#include "lib/common/io/task.h"
 
 namespace cantle::partd {
 
@@ -31,7 +31,7 @@ class HorizonGuard {
  private:
   proto::tombstones::Standing standing(const model::Envelope& envelope) const;
   void count_dropped(const model::Envelope& envelope, proto::tombstones::Standing standing, size_t records);
-  void discard(const model::PartitionId& partition, const model::Horizon& horizon, std::string from);
+  io::Task<> adopt(model::PartitionId partition, model::Horizon horizon, model::Interval keys, bool outdated);
   void finish(const model::PartitionId& partition, const base::Status& status);
 
   store::Engine& engine_;
@@ -42,7 +42,7 @@ class HorizonGuard {
   std::map<model::AssignmentId, proto::tombstones::Announcements> heard_;
   uint64_t dropped_ = 0;
   model::AssignmentId warned_;  // the last removed replica that was logged
-  base::Lifetime lifetime_;
+  io::Tasks tasks_;
 };
 
 }  // namespace cantle::partd
