@@ -2,19 +2,20 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
 #include <optional>
 #include <string>
 #include <vector>
 
 #include "cmd/partd/engine/engine.h"
+#include "cmd/partd/engine/index/pins.h"
 #include "lib/common/io/loop.h"
+#include "lib/common/io/task.h"
 #include "lib/common/model/key_mapping.h"
 
 namespace cantle::partd {
 
 struct CountRequest {
-  store::Engine::Pin pin;
+  store::Pin pin;
   model::Interval routing_keys;
   const model::KeyMapping* mapping = nullptr;
   model::Interval user_keys;
@@ -27,7 +28,7 @@ struct Counted {
 };
 
 // It stops after a bounded amount of work, and before an expired or unreadable record, which need an ordinary scan.
-// `done` may be called from inside the call.
-void count_snapshot(io::Loop& loop, store::Engine& engine, CountRequest request, std::function<void(Counted)> done);
+// The task never fails.
+io::Task<Counted> count_snapshot(io::Loop& loop, store::Engine& engine, CountRequest request);
 
 }  // namespace cantle::partd

@@ -9,7 +9,7 @@
 #include "cmd/partd/push/push_host.h"
 #include "cmd/partd/tombstones/logic/fence.h"
 #include "cmd/partd/tombstones/logic/opening.h"
-#include "lib/common/base/lifetime.h"
+#include "lib/common/io/task.h"
 
 namespace cantle::partd {
 
@@ -25,24 +25,24 @@ class HorizonGuard {
   void filter(const model::Digest& digest, std::vector<uint32_t>& lacking);
   // Adopts the horizon of a serving sender before its stream starts, or refuses the stream. An outdated replica first
   // discards its own records up to that horizon; the stream then brings those that still exist. May call back at once.
-  void open_stream(const model::BulkBegin& message, const store::Engine::Done& done);
+  void open_stream(const model::BulkBegin& message, const store::Done& done);
   void report(model::StatusReply& reply) const { reply.counts.push_back({"horizon_dropped", dropped_}); }
 
  private:
   proto::tombstones::Standing standing(const model::Envelope& envelope) const;
   void count_dropped(const model::Envelope& envelope, proto::tombstones::Standing standing, size_t records);
-  void discard(const model::PartitionId& partition, const model::Horizon& horizon, std::string from);
+  io::Task<> adopt(model::PartitionId partition, model::Horizon horizon, model::Interval keys, bool outdated);
   void finish(const model::PartitionId& partition, const base::Status& status);
 
   store::Engine& engine_;
   PushHost& push_;
   // Requests by partition; the first is being handled, and the others start again after it.
-  std::map<model::PartitionId, std::vector<std::pair<model::BulkBegin, store::Engine::Done>>> opening_;
+  std::map<model::PartitionId, std::vector<std::pair<model::BulkBegin, store::Done>>> opening_;
   // By local replica; only for those that were restored or have refused a stream.
   std::map<model::AssignmentId, proto::tombstones::Announcements> heard_;
   uint64_t dropped_ = 0;
   model::AssignmentId warned_;  // the last removed replica that was logged
-  base::Lifetime lifetime_;
+  io::Tasks tasks_;
 };
 
 }  // namespace cantle::partd
