@@ -8,9 +8,9 @@
 #include <map>
 #include <utility>
 
+#include <array>
 #include "cmd/partc/key_hint.h"
 #include "cmd/partc/lock/command_tree.h"
-#include "cmd/partc/lock/signal_forwarder.h"
 #include "cmd/partc/points.h"
 #include "lib/client/await.h"
 #include "lib/client/json/txn_json.h"
@@ -20,9 +20,75 @@
 #include "lib/common/daemon/duration.h"
 #include "lib/common/io/loop.h"
 #include "lib/common/io/signal.h"
+#include "lib/common/io/timer.h"
 
 namespace cantle::partc {
 namespace {
+
+// SignalForwarder: passes one kind of signal on to a command, so that each of its processes gets it once.
+//
+// Many programs take a second SIGTERM or SIGINT as an order to abort. The command gets a signal directly if the sender
+// addresses the process group, as a shell and a terminal do, or every process in turn, as systemd does. So the
+// forwarder waits briefly, to let such a signal reach the helper processes too; see guard.h.
+class SignalForwarder {
+ public:
+  // At most one per signal number.
+  SignalForwarder(io::Loop& loop, CommandTree& tree, int number, bool to_descendants);
+
+  bool received() const { return received_; }
+  // A signal has arrived and is not yet passed on.
+  bool pending() const;
+
+ private:
+  const int number_;
+  bool received_ = false;
+  io::Timer delay_;
+  io::Signal handler_;
+};
+
+constexpr base::Duration kForwardDelay = std::chrono::milliseconds(100);
+
+// libuv does not report who sent a signal, so its handler is wrapped. Indexed by signal number.
+struct SignalOrigin {
+  void (*loop_handler)(int) = nullptr;
+  std::atomic<unsigned> direct_count = 0;
+  std::atomic<bool> relayed = false;
+};
+std::array<SignalOrigin, NSIG> g_signal_origins;
+
+void record_signal_origin(int number, siginfo_t* info, void*) {
+  auto& origin = g_signal_origins[number];
+  // The terminal sends these signals to the whole foreground process group, which includes the command.
+  const bool from_terminal = info->si_code == SI_KERNEL && (number == SIGINT || number == SIGQUIT);
+  if (info->si_code == SI_QUEUE && info->si_int == kRelayedSignal)
+    origin.relayed = true;
+  else if (!from_terminal)
+    ++origin.direct_count;
+  origin.loop_handler(number);
+}
+
+SignalForwarder::SignalForwarder(io::Loop& loop, CommandTree& tree, int number, bool to_descendants)
+    : number_(number),
+      delay_(loop,
+             [&tree, number, to_descendants] {
+               const unsigned direct_count = g_signal_origins[number].direct_count.exchange(0);
+               if (g_signal_origins[number].relayed.exchange(false) || direct_count > 0)
+                 tree.forward({.number = number, .to_descendants = to_descendants, .direct_count = direct_count});
+             }),
+      handler_(loop, number, [this] {
+        received_ = true;
+        if (!delay_.active()) delay_.start(kForwardDelay);
+      }) {
+  struct sigaction action {};
+  if (::sigaction(number, nullptr, &action) != 0 || action.sa_handler == SIG_IGN || action.sa_handler == SIG_DFL)
+    return;
+  g_signal_origins[number].loop_handler = action.sa_handler;
+  action.sa_flags |= SA_SIGINFO;
+  action.sa_sigaction = record_signal_origin;
+  ::sigaction(number, &action, nullptr);
+}
+
+bool SignalForwarder::pending() const { return delay_.active() || g_signal_origins[number_].direct_count > 0; }
 
 constexpr base::Duration kKillRepeat = std::chrono::milliseconds(50);
 constexpr base::Duration kQuietLockWait = std::chrono::seconds(3);

@@ -1,10 +1,18 @@
 // respgate import. Each step is one pass over the snapshot: check it, look for conflicts, write, compare.
 #include <algorithm>
 
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <span>
+#include <string>
+#include <vector>
+#include "cmd/respgate/data/members.h"
+#include "cmd/respgate/rdb/file_reader.h"
+#include "cmd/respgate/rdb/payload.h"
 #include "cmd/respgate/transfer/dataset.h"
 #include "cmd/respgate/transfer/gateway_reads.h"
-#include "cmd/respgate/transfer/key_comparer.h"
-#include "cmd/respgate/transfer/key_writer.h"
+#include "cmd/respgate/transfer/redis_client.h"
 #include "cmd/respgate/transfer/source.h"
 #include "lib/common/model/expiry.h"
 #include "lib/common/model/messages/error_phrases.h"
@@ -15,6 +23,270 @@ namespace cantle::respgate::transfer {
 namespace {
 
 using RecordKind = rdb::Record::Kind;
+
+// KeyWriter: writes keys to a gateway, each atomically. Small ones are pipelined. A large one is built in parts under
+// a staging key, which is renamed at the end.
+constexpr size_t kItemBytesMax = size_t{15} << 20;  // fits a request
+
+class KeyWriter {
+ public:
+  // `done` is called once per key, with false if the key existed and was left alone.
+  using Done = std::function<void(const rdb::Record&, bool written)>;
+  KeyWriter(RedisClient& gateway, bool replace, Done done, std::function<void()> on_progress)
+      : gateway_(gateway), replace_(replace), done_(std::move(done)), on_progress_(std::move(on_progress)) {}
+
+  base::Status write(rdb::RecordReader& file);  // its current key
+  base::Status flush();
+
+ private:
+  struct Buffered {
+    uint32_t order = 0, offset = 0, size = 0;
+  };
+  struct Upload {
+    std::string items{};
+    std::vector<Buffered> index{};
+    std::string staging_key{};  // empty while the value is small
+    int64_t staged = 0;         // the gateway's count
+    bool exists = false, field_ttls = false;
+  };
+
+  base::Status add(const rdb::Record& key, const rdb::Item& item);
+  base::Status stage(const rdb::Record& key);
+  base::Status send_part(std::span<const Buffered> items);
+  base::Status finish_large(const rdb::Record& key);
+  void add_options(Args& command) const;
+
+  RedisClient& gateway_;
+  bool replace_;
+  Done done_;
+  std::function<void()> on_progress_;
+  Upload upload_;
+  std::vector<Args> commands_;
+  std::vector<rdb::Record> keys_;  // of commands_
+  size_t command_bytes_ = 0;
+};
+
+constexpr size_t kUploadBytes = size_t{1} << 20;  // of a part or a pipeline
+constexpr size_t kSmallValueBytes = 2 * kUploadBytes;
+constexpr size_t kSortBytes = size_t{32} << 20, kSortItems = size_t{2} << 20;
+
+// How many items to buffer. Members are sorted into the order of their tree, or each part would rewrite most of its
+// pages. A sorted set arrives in the order of its second tree, so its window balances the writes to both.
+bool window_is_full(const rdb::Item& last, size_t items, size_t bytes, int64_t staged) {
+  if (bytes <= kSmallValueBytes) return false;
+  if (rdb::member_of(last) == nullptr || bytes >= kSortBytes || items >= kSortItems) return true;
+  return rdb::type_of(last) == rdb::Tag::zset && items * items >= staged * rdb::kPartItemsMax;
+}
+
+base::Status about(const rdb::Record& key, base::Status status) {
+  if (!status) return base::fail(std::move(status).error().wrap(key.describe()));
+  return status;
+}
+
+base::Status KeyWriter::write(rdb::RecordReader& file) {
+  const auto& key = file.record();
+  if (!keys_.empty() && keys_[0].db != key.db) TRY(flush());
+  TRY(about(key, gateway_.select(key.db)));
+  upload_ = Upload();
+  TRY(file.read_value([&](const rdb::Item& item) { return about(key, add(key, item)); }));
+  if (!upload_.staging_key.empty() || upload_.items.size() > kSmallValueBytes) return about(key, finish_large(key));
+
+  rdb::Encoder encoder;
+  if (upload_.field_ttls) encoder.expect_field_ttls();
+  TRY(rdb::read_part(upload_.items, [&](const rdb::Item& item) { return encoder.add(item); }));
+  commands_.push_back({"restore", key.text, std::to_string(key.expiry_ms.value_or(0)), dump_payload(encoder)});
+  add_options(commands_.back());
+  keys_.push_back(key);
+  command_bytes_ += size_of(commands_.back());
+  return keys_.size() < kBatchKeys && command_bytes_ < kUploadBytes ? base::ok() : flush();
+}
+
+void KeyWriter::add_options(Args& command) const {
+  command.emplace_back("absttl");
+  if (replace_) command.emplace_back("replace");
+}
+
+base::Status KeyWriter::flush() {
+  const auto keys = std::exchange(keys_, {});
+  command_bytes_ = 0;
+  TRY_ASSIGN(const auto replies, gateway_.pipeline(std::exchange(commands_, {})));
+  base::Status status;
+  for (size_t i = 0; i < keys.size(); ++i) {
+    if (!is_error(replies[i]) || is_error(replies[i], "BUSYKEY")) {
+      done_(keys[i], !is_error(replies[i]));
+    } else if (status) {
+      status = about(keys[i], gateway_.check(replies[i]));
+    }
+  }
+  on_progress_();
+  return status;
+}
+
+base::Status KeyWriter::add(const rdb::Record& key, const rdb::Item& item) {
+  if (upload_.exists) return base::ok();
+  const auto offset = static_cast<uint32_t>(upload_.items.size());
+  rdb::put_item(upload_.items, item);
+  upload_.field_ttls = upload_.field_ttls || std::holds_alternative<rdb::ExpiringField>(item);
+  const auto* member = rdb::member_of(item);
+  upload_.index.push_back({member != nullptr ? member_hash(*member) : offset, offset,
+                           static_cast<uint32_t>(upload_.items.size() - offset)});
+  return window_is_full(item, upload_.index.size(), upload_.items.size(), upload_.staged) ? stage(key) : base::ok();
+}
+
+base::Status KeyWriter::stage(const rdb::Record& key) {
+  if (upload_.staging_key.empty()) {
+    // The name is fixed, so that the next import replaces what an interrupted one has left.
+    upload_.staging_key = "respgate-import:" + base::to_hex(base::hash128(key.text));
+    TRY_ASSIGN(const auto found, gateway_.call({"exists", key.text}));
+    upload_.exists = found.number != 0 && !replace_;
+  }
+  if (upload_.exists) return base::ok();
+  std::ranges::sort(upload_.index, {}, &Buffered::order);
+  for (std::span rest(upload_.index); !rest.empty();) {
+    size_t count = 1;
+    for (size_t bytes = rest[0].size; count < std::min(rest.size(), rdb::kPartItemsMax); ++count) {
+      bytes += rest[count].size;
+      if (bytes > kUploadBytes) break;
+    }
+    TRY(send_part(rest.first(count)));
+    rest = rest.subspan(count);
+  }
+  upload_.items.clear();
+  upload_.index.clear();
+  return base::ok();
+}
+
+// A part can exceed the time or memory limit of a command, so a refused part is sent again in halves.
+base::Status KeyWriter::send_part(std::span<const Buffered> items) {
+  Args command{"restorepart", upload_.staging_key, std::to_string(upload_.staged), ""};
+  for (const auto& item : items) command.back().append(upload_.items, item.offset, item.size);
+  gateway_.send(command);
+  TRY_ASSIGN(auto reply, gateway_.receive());
+  if (is_error(reply, "ERR") || is_error(reply, "TRYAGAIN")) {
+    if (items.size() > 1) {
+      TRY(send_part(items.first(items.size() / 2)));
+      return send_part(items.subspan(items.size() / 2));
+    }
+    TRY_ASSIGN(reply, gateway_.call(command));
+  }
+  upload_.staged = reply.number;
+  on_progress_();
+  return gateway_.check(reply);
+}
+
+base::Status KeyWriter::finish_large(const rdb::Record& key) {
+  TRY(stage(key));
+  if (!upload_.exists) {
+    Args command{"restorepart", upload_.staging_key, std::to_string(upload_.staged), "", key.text};
+    command.push_back(std::to_string(key.expiry_ms.value_or(0)));
+    add_options(command);
+    TRY_ASSIGN(const auto replies, gateway_.pipeline({&command, 1}));
+    upload_.exists = is_error(replies[0], "BUSYKEY");
+    if (!upload_.exists) TRY(gateway_.check(replies[0]));
+  }
+  if (upload_.exists) TRY(gateway_.call({"del", upload_.staging_key}));
+  done_(key, !upload_.exists);
+  return base::ok();
+}
+
+// KeyComparer: compares the keys of an RDB file with those on a gateway, by digest and in batches.
+enum class Match : uint8_t { equal, absent, other_value, other_expiry, expired };
+
+// A digest that can leave out the hash fields that have expired by the time of the comparison.
+class ExpiringDigest {
+ public:
+  explicit ExpiringDigest(int64_t now_ms) : now_ms_(now_ms) {}
+
+  void add(const rdb::Item& item);
+  void forget_until(int64_t at_ms);
+  bool empty() const { return by_second_.empty() && !has_lasting_; }
+  bool operator==(const ExpiringDigest&) const = default;
+
+ private:
+  int64_t now_ms_;
+  bool has_lasting_ = false;
+  rdb::Digest lasting_;
+  std::map<int64_t, rdb::Digest> by_second_;
+};
+
+class KeyComparer {
+ public:
+  using Done = std::function<void(const rdb::Record&, Match)>;
+  // `clock` returns a time that the servers' clock has not passed.
+  KeyComparer(
+      RedisClient& gateway, Done done, std::function<int64_t()> clock = [] { return int64_t{0}; })
+      : gateway_(gateway), done_(std::move(done)), clock_(std::move(clock)) {}
+
+  base::Status compare(rdb::RecordReader& file);  // its current key
+  base::Status flush();
+
+ private:
+  struct Expected {
+    rdb::Record key;
+    ExpiringDigest digest;
+  };
+
+  RedisClient& gateway_;
+  Done done_;
+  std::function<int64_t()> clock_;
+  const int64_t started_ms_ = clock_();
+  std::vector<Expected> batch_;
+};
+
+// No comparison takes this long, and it bounds the memory of a digest.
+constexpr int64_t kExpiryHorizonMs = int64_t{7} * 24 * 3600 * 1000;
+
+rdb::ItemSink into_digest(ExpiringDigest& digest) {
+  return [&digest](const rdb::Item& item) {
+    digest.add(item);
+    return base::ok();
+  };
+}
+
+void ExpiringDigest::add(const rdb::Item& item) {
+  const auto* field = std::get_if<rdb::ExpiringField>(&item);
+  if (field == nullptr || field->at_ms == 0 || field->at_ms > now_ms_ + kExpiryHorizonMs) {
+    has_lasting_ = true;
+    lasting_.add(item);
+  } else if (field->at_ms > now_ms_) {
+    by_second_[field->at_ms / 1000].add(item);
+  }
+}
+
+void ExpiringDigest::forget_until(int64_t at_ms) {
+  by_second_.erase(by_second_.begin(), by_second_.upper_bound(at_ms / 1000));
+}
+
+base::Status KeyComparer::compare(rdb::RecordReader& file) {
+  if (!batch_.empty() && (batch_.size() == kBatchKeys || batch_[0].key.db != file.record().db)) TRY(flush());
+  batch_.push_back({file.record(), ExpiringDigest(started_ms_)});
+  return file.read_value(into_digest(batch_.back().digest));
+}
+
+base::Status KeyComparer::flush() {
+  if (batch_.empty()) return base::ok();
+  auto batch = std::exchange(batch_, {});
+  if (auto selected = gateway_.select(batch[0].key.db); !selected)
+    return base::fail(std::move(selected).error().wrap(batch[0].key.describe()));
+  std::vector<std::string> names;
+  names.reserve(batch.size());
+  for (const auto& expected : batch) names.push_back(expected.key.text);
+  ExpiringDigest found(started_ms_);
+  const auto match = [&](Expected& expected, std::optional<int64_t> expiry_ms) {
+    const auto now_ms = clock_();
+    expected.digest.forget_until(now_ms);
+    found.forget_until(now_ms);
+    if (!expiry_ms) return expected.digest.empty() ? Match::expired : Match::absent;
+    if (found != expected.digest) return Match::other_value;
+    return *expiry_ms == expected.key.expiry_ms.value_or(0) ? Match::equal : Match::other_expiry;
+  };
+  const auto end = [&](size_t i, std::optional<int64_t> expiry_ms) {
+    done_(batch[i].key, match(batch[i], expiry_ms));
+    return base::ok();
+  };
+  const auto damaged = [&](size_t i) { done_(batch[i].key, Match::other_value); };
+  return read_values(gateway_, names, {[&] { found = ExpiringDigest(started_ms_); }, into_digest(found), end, damaged});
+}
 
 constexpr uint64_t kDifferencesShown = 100;
 constexpr uint64_t kRecordsPerProgress = 1024;

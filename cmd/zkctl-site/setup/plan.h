@@ -45,7 +45,7 @@ struct Plan {
   bool metrics = false;
   // What 0.8.0 and 0.9.0 stored. It is written back unchanged until the next zkctl setup clears it.
   struct {
-    bool scale_out = false, order_reviewed = false;  // see slot_order.h
+    bool scale_out = false, order_reviewed = false;  // see remove_slot_order()
     size_t profile = 0;
   } retired{};
   size_t tls_stage = deploy::kTlsOff;  // of its own ensemble

@@ -12,6 +12,7 @@
 #include <span>
 #include <vector>
 
+#include <utility>
 #include "cmd/zkctl/group.h"
 #include "cmd/zkctl/hosts/liveness.h"
 #include "cmd/zkctl/quorum.h"
@@ -19,8 +20,9 @@
 #include "cmd/zkctl/recover/map_servers.h"
 #include "cmd/zkctl/recover/plan.h"
 #include "cmd/zkctl/recover/redis_keys.h"
-#include "cmd/zkctl/recover/survey.h"
+#include "cmd/zkctl/ruling.h"
 #include "cmd/zkctl/stale.h"
+#include "cmd/zkctl/tool.h"
 #include "cmd/zkctl/verbs.h"
 #include "lib/common/base/printable.h"
 #include "lib/common/daemon/duration.h"
@@ -39,6 +41,70 @@ using base::Code;
 using model::ServerId;
 using zkctl::join;
 using MapPtr = client::MdClient::MapPtr;
+
+// Survey: what the running servers report about their replicas. Each server is asked at most once per survey.
+class Survey {
+ public:
+  Survey(zkctl::Tool& tool, const Servers& servers) : tool_(tool), servers_(servers) {}
+
+  // Fails if the server of a replica is registered but does not answer.
+  base::Result<Observed> observe(const model::Metadata& map, const model::Partition& partition);
+
+ private:
+  struct Report {
+    std::set<model::AssignmentId> stored;
+    std::set<model::PartitionId> rebuilding, leading;
+  };
+  const base::Result<Report>& report_of(const model::ServerId& server);
+
+  zkctl::Tool& tool_;
+  const Servers& servers_;
+  std::map<model::ServerId, base::Result<Report>> reports_;
+};
+
+constexpr base::Duration kSurveyTimeout = std::chrono::seconds(10);
+
+const base::Result<Survey::Report>& Survey::report_of(const model::ServerId& server) {
+  if (const auto known = reports_.find(server); known != reports_.end()) return known->second;
+  auto status = tool_.status_of(server, "", kSurveyTimeout);
+  if (!status) return reports_.emplace(server, base::fail(std::move(status).error().wrap(server.name))).first->second;
+  Report report;
+  for (const auto& table : status->tables)
+    for (const auto& p : table.partitions) {
+      if (p.state != "creating") report.stored.insert(p.assignment);
+      if (p.role == "leader" && p.state == "serving") report.leading.insert(p.id);
+    }
+  for (const auto& problem : status->problems)
+    if (problem.kind == "rebuilding") report.rebuilding.insert(problem.partition);
+  return reports_.emplace(server, std::move(report)).first->second;
+}
+
+base::Result<Observed> Survey::observe(const model::Metadata& map, const model::Partition& partition) {
+  Observed observed;
+  const bool quorum = map.replication == model::Replication::quorum;
+  const bool affected = !lost_servers(partition, servers_).empty();
+  if (!quorum && !affected) return observed;
+  bool led = false;
+  for (const auto& a : partition.assignments) {
+    if (!servers_.up(a.server)) continue;
+    const auto& report = report_of(a.server);
+    if (!report && affected) return base::fail(report.error());
+    if (!report) continue;
+    if (report->stored.contains(a.id)) observed.stored.insert(a.id);
+    if (report->rebuilding.contains(partition.id)) observed.rebuilding.insert(a.id);
+    led |= report->leading.contains(partition.id);
+  }
+  if (!quorum || (led && !affected)) return observed;
+  auto ruling = zkctl::read_ruling(tool_.session(), tool_.at(), coord::table_directory(map.name), partition.region);
+  if (!ruling.government) return base::fail(base::Code::unavailable, "cannot read the leader record: " + ruling.damage);
+  observed.government = std::move(*ruling.government);
+  const auto& voters = observed.government.voters;
+  const size_t up = std::ranges::count_if(voters, [&](const auto& voter) { return servers_.up(voter.server); });
+  if (led && up >= model::majority(voters.size())) return observed;
+  TRY_ASSIGN(observed.logs, zkctl::read_logs(tool_, map, partition));
+  observed.government = observed.logs->government;
+  return observed;
+}
 
 constexpr base::Duration kRecoveryRequest = std::chrono::seconds(15);
 constexpr base::Duration kElectionWait = std::chrono::seconds(5);

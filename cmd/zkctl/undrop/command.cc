@@ -3,17 +3,31 @@
 #include <algorithm>
 #include <cstdio>
 
+#include <map>
+#include <span>
+#include <string>
+#include <utility>
+#include <vector>
+#include "cmd/zkctl/poll.h"
+#include "cmd/zkctl/tool.h"
 #include "cmd/zkctl/txn_drain.h"
-#include "cmd/zkctl/undrop/copier.h"
-#include "cmd/zkctl/undrop/trash.h"
+#include "cmd/zkctl/undrop/sources.h"
+#include "cmd/zkctl/undrop/unfinished.h"
 #include "cmd/zkctl/verbs.h"
+#include "lib/client/await.h"
+#include "lib/client/client.h"
 #include "lib/client/metadata/md_maps.h"
 #include "lib/client/transport/connections.h"
 #include "lib/common/base/printable.h"
 #include "lib/common/daemon/duration.h"
+#include "lib/common/model/key_mapping.h"
 #include "lib/common/model/map/operation.h"
 #include "lib/common/model/map/table_options.h"
+#include "lib/common/model/messages/storage_messages.h"
 #include "lib/common/model/messages/txn_messages.h"
+#include "lib/common/rpc/typed.h"
+#include "lib/common/wire/codec.h"
+#include "lib/control/copy/record_stream.h"
 #include "lib/control/copy/redis_table.h"
 #include "lib/control/copy/roles.h"
 #include "lib/control/copy/table_fill.h"
@@ -24,6 +38,270 @@ namespace {
 
 using base::Code;
 using base::fail;
+
+// Copier: reads key ranges from the trash, one page at a time.
+class Copier {
+ public:
+  // `dropped` has the name, UUID, keyspace and options of the dropped table. `timeout` applies to each request.
+  Copier(Tool& tool, client::Client& client, const model::Metadata& dropped, base::Duration timeout)
+      : tool_(tool), client_(client), dropped_(dropped), timeout_(timeout) {}
+
+  // Adds the range's locks and decisions.
+  base::Status read_entries(const Range& range, std::vector<TrashedEntry>& entries);
+  // Passes the live records to `sink`.
+  base::Status copy(Range range, const client::RecordSink& sink);
+
+ private:
+  base::Result<model::TrashReadReply> read(const Source& source, model::TrashReadRequest request);
+  base::Status entries_of(const Source& source, const model::Interval& interval, std::vector<TrashedEntry>& entries);
+  struct Page {
+    std::vector<model::TrashReadReply> replies{};
+    std::string next{};  // empty: the range is complete
+  };
+  // Removes the sources that cannot be read from `range`, as long as enough remain.
+  base::Result<Page> read_page(Range& range);
+
+  Tool& tool_;
+  client::Client& client_;
+  const model::Metadata& dropped_;
+  const base::Duration timeout_;
+};
+
+constexpr base::Duration kCopySlack = std::chrono::seconds(5);  // each request ends at its own deadline
+
+class TrashCursor {
+ public:
+  explicit TrashCursor(const model::TrashReadReply& reply) : rest_(reply.records) {}
+
+  const client::RecordView* record() const { return record_ ? &*record_ : nullptr; }
+  // Moves to the first or next record.
+  base::Status next() {
+    record_.reset();
+    if (rest_.empty()) return base::ok();
+    const auto& row = rest_.front();
+    record_ = client::RecordView{row.key, row.value, row.expires_ms, row.version};
+    if (row.deleted) record_->value.reset();
+    rest_ = rest_.subspan(1);
+    return base::ok();
+  }
+
+ private:
+  std::span<const model::TrashedRecord> rest_;
+  std::optional<client::RecordView> record_;
+};
+
+base::Result<model::TrashReadReply> Copier::read(const Source& source, model::TrashReadRequest request) {
+  request.table = dropped_.name;
+  request.table_uuid = dropped_.table;
+  request.partition = source.replica.partition;
+  request.assignment = source.replica.assignment;
+  auto page = client::await<model::TrashReadReply>(tool_.loop(), timeout_ + kCopySlack, [&](const auto& done) {
+    rpc::call(client_, source.server, kRpc.trash_read, request, timeout_, done);
+  });
+  if (page) return page;
+  if (page.error().code == base::Code::outcome_unknown) page.error().code = base::Code::unavailable;
+  return base::fail(std::move(page).error().wrap("reading the trash of " + source.server.name));
+}
+
+base::Result<Copier::Page> Copier::read_page(Range& range) {
+  Page page;
+  for (auto source = range.sources.begin(); source != range.sources.end();) {
+    auto reply = read(*source, {.interval = range.interval});
+    if (!reply && range.sources.size() <= range.needed) return base::fail(reply.error());
+    if (!reply) {
+      std::fprintf(stderr, "zkctl: warning: %s; using the other replicas\n",
+                   base::printable(reply.error().text).c_str());
+      source = range.sources.erase(source);
+      continue;
+    }
+    if (!reply->next.empty() && (page.next.empty() || reply->next < page.next)) page.next = reply->next;
+    page.replies.push_back(std::move(*reply));
+    ++source;
+  }
+  // Past the end of the shortest reply, a newer version may not have been read yet.
+  if (!page.next.empty())
+    for (auto& reply : page.replies)
+      std::erase_if(reply.records, [&](const auto& row) { return row.key >= page.next; });
+  return page;
+}
+
+base::Status Copier::entries_of(const Source& source, const model::Interval& interval,
+                                std::vector<TrashedEntry>& entries) {
+  std::string after;
+  do {
+    TRY_ASSIGN(const auto reply, read(source, {.interval = interval, .txns = true, .after = after}));
+    if (!reply.txns) return base::fail(base::Code::malformed, "a server sent records in place of transactions");
+    for (const auto& row : reply.records) {
+      TRY_ASSIGN(auto entry, model::decode_txn_entry(
+                                 {model::Op::txn_put, row.key, row.value, row.version, 0, 0, 0, row.expires_ms}));
+      entries.push_back({row.key, std::move(entry)});
+    }
+    after = reply.next;
+  } while (!after.empty());
+  return base::ok();
+}
+
+// The sources of a quorum range are at the same log position, so any one is enough.
+base::Status Copier::read_entries(const Range& range, std::vector<TrashedEntry>& entries) {
+  base::Status listed = base::ok();
+  const auto before = entries.size();
+  for (const auto& source : range.sources) {
+    listed = entries_of(source, range.interval, entries);
+    if (listed) break;
+    entries.resize(before);
+  }
+  return listed;
+}
+
+base::Status Copier::copy(Range range, const client::RecordSink& sink) {
+  const auto not_older = [](const auto& a, const auto& b) { return a.version >= b.version; };
+  do {
+    if (tool_.interrupted()) return base::fail(base::Code::cancelled, "interrupted");
+    TRY_ASSIGN(auto page, read_page(range));
+    std::vector<TrashCursor> cursors(page.replies.begin(), page.replies.end());
+    for (auto& cursor : cursors) TRY(cursor.next());
+    TRY(client::merge_live(cursors, not_older, sink));
+    range.interval.begin = std::move(page.next);
+  } while (!range.interval.begin.empty());
+  return base::ok();
+}
+
+// A dropped table and its replicas in the servers' trash.
+struct Trashed {
+  model::TableUuid uuid{};
+  coord::DroppedTable table{};
+  std::vector<Source> replicas{};
+  std::string silent{};   // the servers that did not answer, each with the reason
+  std::string crowded{};  // the servers that may lack the space for a second copy
+};
+
+using DroppedTables = std::map<model::TableUuid, coord::DroppedTable>;
+using Usages = std::map<model::ServerId, base::Result<model::StorageUsage>>;
+
+// The copy is written to the journal and to the index, which also has overhead.
+constexpr uint64_t kSpaceFactor = 3;
+
+void add_to_list(std::string& list, const std::string& item) { list.append(list.empty() ? "" : ", ").append(item); }
+
+base::Result<DroppedTables> dropped_as(Tool& tool, const std::string& table) {
+  TRY(tool.cluster());
+  TRY(tool.session().sync(tool.at().root()));
+  TRY_ASSIGN(const auto values, client::read_children(tool.session(), tool.at().dropped()));
+  DroppedTables found;
+  for (const auto& [name, text] : values) {
+    const auto uuid = model::parse_id<model::TableUuid>(name);
+    auto dropped = coord::parse_dropped_table(text);
+    if (uuid && dropped && (name == table || dropped->name == table)) found.emplace(*uuid, std::move(*dropped));
+  }
+  if (found.empty())
+    return fail(Code::no_such_table, "no table " + base::excerpt(table) + " was dropped; see zkctl trash list");
+  return found;
+}
+
+// A dropped table stays listed until its live servers have moved their replicas to the trash.
+base::Status wait_until_trashed(Tool& tool, const DroppedTables& dropped, base::Duration timeout) {
+  const auto deadline = tool.loop().refresh_now() + timeout;
+  for (;;) {
+    TRY_ASSIGN(const auto tables, tool.tables());
+    const auto listed = [&](const TableEntry& t) { return t.config && dropped.contains(t.config->table_uuid); };
+    if (std::ranges::none_of(tables, listed) || tool.loop().refresh_now() >= deadline) return base::ok();
+    tool.loop().run_for(std::chrono::milliseconds(50), [] { return false; });
+  }
+}
+
+base::Result<Usages> survey(Tool& tool, base::Duration timeout) {
+  TRY_ASSIGN(const auto nodes, tool.nodes());
+  Usages usages;
+  Poll poll(tool, timeout);
+  for (const auto& [id, node] : nodes) {
+    if (!node.info || node.info->role != coord::Role::partd) continue;
+    if (node.live())
+      poll.ask(node, kRpc.storage_usage, model::NoFields{}, usages);
+    else if (!node.info->dead)
+      usages.emplace(id, fail(Code::unavailable, "down"));
+  }
+  poll.wait();
+  for (const auto& [id, usage] : usages)
+    if (!usage && usage.error().code == Code::denied) return fail(usage.error());
+  return usages;
+}
+
+const model::TableUsage* usage_of(const base::Result<model::StorageUsage>& usage, const model::TableUuid& table) {
+  if (!usage) return nullptr;
+  const auto found = std::ranges::find(usage->trash, table, &model::TableUsage::table);
+  return found == usage->trash.end() ? nullptr : &*found;
+}
+
+// Never guesses: the newest table of a name may be an empty replacement, or the result of an interrupted undrop.
+base::Result<model::TableUuid> the_only_one(const DroppedTables& dropped, const Usages& usages,
+                                            const std::string& silent) {
+  std::map<uint64_t, std::vector<std::string>> by_expiry;
+  std::vector<model::TableUuid> found;
+  for (const auto& entry : dropped) {
+    model::TableUsage total;
+    for (const auto& [server, usage] : usages)
+      if (const auto* part = usage_of(usage, entry.first)) {
+        total.replicas += part->replicas;
+        total.records += part->records;
+        total.expires_ms = std::max(total.expires_ms, part->expires_ms);
+      }
+    if (total.replicas == 0) continue;
+    found.push_back(entry.first);
+    by_expiry[total.expires_ms].push_back(to_string(entry.first) + " (" + std::to_string(total.records) +
+                                          " records in all replicas)");
+  }
+  const auto& name = dropped.begin()->second.name;
+  if (found.size() == 1) return found.front();
+  if (found.empty() && !silent.empty())
+    return fail(Code::unavailable, "no server that answers has table " + name + " in its trash; start " + silent);
+  if (found.empty())
+    return fail(Code::no_such_table,
+                "table " + name + " has expired from the trash or was purged; restore a backup with partc restore");
+  std::string list;
+  for (const auto& [expiry, tables] : by_expiry)
+    for (const auto& table : tables) add_to_list(list, table);
+  return fail(Code::conflict,
+              "several tables named " + name + " are in the trash; give one UUID, oldest first: " + list);
+}
+
+base::Status add_replicas(Tool& tool, const model::ServerId& server, base::Duration timeout, Trashed& trashed) {
+  model::TrashListRequest request{.table_uuid = trashed.uuid};
+  for (bool more = true; more;) {
+    TRY_ASSIGN(auto reply, rpc::ask(tool, server, kRpc.trash_list, request, timeout));
+    for (auto& replica : reply.replicas) trashed.replicas.push_back({server, std::move(replica)});
+    request.skip += reply.replicas.size();
+    more = reply.more && !reply.replicas.empty();
+  }
+  return base::ok();
+}
+
+bool lacks_space(Tool& tool, const model::ServerId& server, uint64_t bytes, base::Duration timeout) {
+  const auto status = tool.status_of(server, "", timeout);
+  return status && std::ranges::any_of(status->counts, [&](const auto& count) {
+           return (count.name == "disk_free_bytes" || count.name == "index_disk_free_bytes") &&
+                  count.value / kSpaceFactor < bytes;
+         });
+}
+
+// `table` is a name or a UUID. no_such_table: it is not in the trash; conflict: several tables there had this name.
+base::Result<Trashed> find_in_trash(Tool& tool, const std::string& table, base::Duration timeout) {
+  TRY_ASSIGN(auto dropped, dropped_as(tool, table));
+  TRY(wait_until_trashed(tool, dropped, timeout));
+  TRY_ASSIGN(const auto usages, survey(tool, timeout));
+  Trashed trashed;
+  for (const auto& [server, usage] : usages)
+    if (!usage) add_to_list(trashed.silent, server.name + " (" + usage.error().text + ")");
+  TRY_ASSIGN(trashed.uuid, the_only_one(dropped, usages, trashed.silent));
+  trashed.table = std::move(dropped.at(trashed.uuid));
+  for (const auto& [server, usage] : usages) {
+    const auto* part = usage_of(usage, trashed.uuid);
+    if (part == nullptr) continue;
+    if (const auto listed = add_replicas(tool, server, timeout, trashed); !listed)
+      add_to_list(trashed.silent, server.name + " (" + listed.error().text + ")");
+    if (lacks_space(tool, server, part->bytes, timeout)) add_to_list(trashed.crowded, server.name);
+  }
+  return trashed;
+}
 
 void print_warning(const std::string& text) {
   std::fprintf(stderr, "zkctl: warning: %s\n", base::printable(text).c_str());
