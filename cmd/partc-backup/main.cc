@@ -7,7 +7,7 @@
 #include "lib/common/daemon/access/token_reload.h"
 #include "lib/common/daemon/cli/deferred.h"
 #include "lib/common/daemon/interrupt.h"
-#include "lib/common/daemon/output_stream.h"
+#include "lib/common/daemon/program.h"
 #include "lib/common/io/signal.h"
 
 namespace {
@@ -40,15 +40,14 @@ void reload(const daemon::GlobalFlags& global) {
 }  // namespace
 
 int main(int argc, char** argv) {
-  daemon::continue_after_closed_output();
-  cli::App app("Back up, restore, archive and mirror the tables of a cantle cluster.");
-  cli::act_as(app, "partc", argv);
   partc::SharedFlags flags;
+  daemon::Program app("Back up, restore, archive and mirror the tables of a cantle cluster.", flags.global, "warn");
+  cli::act_as(app, "partc", argv);
   partc::add_shared_flags(app, flags);
   partc::add_backup_commands(app, flags);
   partc::Tool tool(flags.global);
-  return daemon::run(app, argc, argv, flags.global, [&]() -> base::Result<int> {
-    TRY(partc::apply_endpoints(tool, app, flags, {argv + 1, argv + argc}));
+  return app.run(argc, argv, [&]() -> base::Result<int> {
+    TRY(partc::apply_endpoints(tool, app, flags));
     std::optional<io::Signal> hangup;
     if (runs_unattended(app, flags)) {
       // A mirror's two sites may share a token today and not tomorrow, so replacing it takes a restart.

@@ -7,10 +7,10 @@
 #include "cmd/partc/watch.h"
 #include "lib/client/refusals.h"
 #include "lib/control/cluster/verbs.h"
+#include "lib/common/daemon/program.h"
 #include "lib/common/daemon/cli/deferred.h"
 #include "lib/common/daemon/help.h"
 #include "lib/common/daemon/interrupt.h"
-#include "lib/common/daemon/output_stream.h"
 #include "lib/control/partc/command_line.h"
 
 namespace {
@@ -526,9 +526,8 @@ void describe(cli::App& app) {
 }  // namespace
 
 int main(int argc, char** argv) {
-  daemon::continue_after_closed_output();
-  cli::App app("Read, write, load and verify records in a cantle cluster.");
   SharedFlags shared;
+  daemon::Program app("Read, write, load and verify records in a cantle cluster.", shared.global, "warn");
   add_shared_flags(app, shared);
   Tool tool(shared.global);
   AllFlags flags;
@@ -547,8 +546,8 @@ int main(int argc, char** argv) {
   cli::defer(app, "hash route tables top status", [&] { add_cluster_verbs(verbs, flags); });
   cli::defer(app, "bench", [&] { add_bench_verb(verbs, flags); });
   cli::defer(app, "", [&] { describe(app); });
-  return daemon::run(app, argc, argv, shared.global, [&]() -> base::Result<int> {
-    TRY(apply_endpoints(tool, app, shared, {argv + 1, argv + argc}));
+  return app.run(argc, argv, [&]() -> base::Result<int> {
+    TRY(apply_endpoints(tool, app, shared));
     tool.guards_redis_values = guards_redis_values(app, flags, shared.global.format);
     // Checks of whole tables must include cantle's own records, such as checkpoints.
     tool.hides_reserved = !flags.stored && !app.got_subcommand("verify") && !app.got_subcommand("repair");

@@ -126,11 +126,9 @@ void describe_gateway(cli::App& app) {
 }  // namespace
 
 void add_shared_flags(cli::App& app, CommandLine& flags) {
-  daemon::add_global_flags(app, flags.global);
   add_gateway_flags(app, flags);
   metrics::add_flags(app, flags.monitoring, "respgate");
   metrics::add_slow_request_flag(app, flags.monitoring);
-  app.require_subcommand(1);
   describe_gateway(app);
 }
 

@@ -6,9 +6,8 @@
 #include "lib/common/daemon/access/token_reload.h"
 #include "lib/common/daemon/await_addresses.h"
 #include "lib/common/daemon/cli/deferred.h"
-#include "lib/common/daemon/cli/option_source.h"
 #include "lib/common/daemon/duration.h"
-#include "lib/common/daemon/output_stream.h"
+#include "lib/common/daemon/program.h"
 #include "lib/common/daemon/supervisor.h"
 #include "lib/common/metrics/endpoint.h"
 #include "lib/common/metrics/requests.h"
@@ -207,20 +206,16 @@ base::Result<int> serve(const CommandLine& flags) {
 }  // namespace
 
 int main(int argc, char** argv) {
-  daemon::continue_after_closed_output();
-  cli::App app("Serve a table of a cantle cluster to Redis clients.");
   CommandLine flags;
+  daemon::Program app("Serve a table of a cantle cluster to Redis clients.", flags.global);
   add_shared_flags(app, flags);
   app.add_subcommand("run", "Run the daemon")
       ->footer("example: respgate run --table resp --listen 127.0.0.1:6379 --endpoints db1:7410,db2:7410");
   add_transfer_commands(app, flags);
   cli::delegate(app, "import export", "respgate-transfer");
-  return daemon::run(app, argc, argv, flags.global, [&]() -> base::Result<int> {
-    const auto source = [&](const char* name) {
-      return daemon::source_of(*app.get_option(name), {argv + 1, argv + argc});
-    };
-    if (source("--token-file") == daemon::Source::command_line) TRY(daemon::read_token(flags.global));
-    if (source("--endpoints") < source("--coord")) flags.endpoints.clear();
+  return app.run(argc, argv, [&]() -> base::Result<int> {
+    if (app.source("--token-file") == daemon::Source::command_line) TRY(daemon::read_token(flags.global));
+    if (app.source("--endpoints") < app.source("--coord")) flags.endpoints.clear();
     std::erase(flags.local_servers, "");
     return serve(flags);
   });

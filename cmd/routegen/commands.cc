@@ -140,7 +140,7 @@ base::Status check_reached(Connection& c, const Proposal& p) {
 }
 
 // The active `routegen watch`; empty if there is none.
-std::string watcher(Connection& c) {
+std::string watcher_name(Connection& c) {
   const auto node = c.session().get(c.clients.layout().task(kWatchTask));
   const auto task = coord::parse_task(node ? node->value : "");
   return task ? task->driver : "";
@@ -229,7 +229,7 @@ base::Result<int> cancel(const daemon::GlobalFlags& global, const Flags& flags) 
     if (done) break;
     if (done.error().code != Code::conflict || tries == kCancelTries) return base::fail(done.error());
   }
-  if (const auto who = watcher(c); !who.empty())
+  if (const auto who = watcher_name(c); !who.empty())
     note("warning: routegen watch is running (" + base::printable(who) + ") and may start these moves again");
   TRY(follow(c, flags.table, deadline, flags));
   daemon::print_object(global.format, {{"table", flags.table}, {"cancelled_partitions", cancelled}});
@@ -248,7 +248,7 @@ base::Result<int> status(const daemon::GlobalFlags& global, const Flags& flags) 
   }
   TRY_ASSIGN(const auto servers, c.cluster->servers());
   TRY_ASSIGN(const auto load, c.load());
-  const auto who = watcher(c);
+  const auto who = watcher_name(c);
   daemon::Printer out(global.format,
                       {"table", "state", "partitions", "pending", "copies_left", "moving", "down", "watch"});
   for (const auto& map : maps) {

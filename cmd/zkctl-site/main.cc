@@ -11,8 +11,7 @@
 #include "cmd/zkctl-site/setup/site.h"
 #include "lib/common/coord/zookeeper/zk_hosts.h"
 #include "lib/common/daemon/cli/deferred.h"
-#include "lib/common/daemon/cli/option_source.h"
-#include "lib/common/daemon/output_stream.h"
+#include "lib/common/daemon/program.h"
 
 namespace {
 
@@ -20,10 +19,9 @@ using namespace cantle;
 using namespace cantle::zkctl;
 
 // The caller's shell may be set up for another cluster, which must not affect a site directory.
-void ignore_other_cluster(const cli::App& app, const std::vector<std::string>& arguments, const setup::SetupFlags& site,
-                          daemon::GlobalFlags& global) {
+void ignore_other_cluster(const daemon::Program& app, const setup::SetupFlags& site, daemon::GlobalFlags& global) {
   const auto is_foreign = [&](const char* flag) {
-    const auto source = daemon::source_of(*app.get_option(flag), arguments);
+    const auto source = app.source(flag);
     if (source == daemon::Source::command_line) return false;
     if (source == daemon::Source::file_or_default && global.tls.ca.ends_with("/ca.pem")) return true;
     const bool updates_ensemble = !(site.replace + site.remove).empty() && coord::zk::is_zookeeper_url(global.coord);
@@ -36,25 +34,24 @@ void ignore_other_cluster(const cli::App& app, const std::vector<std::string>& a
 }  // namespace
 
 int main(int argc, char** argv) {
-  const std::vector<std::string> arguments(argv + std::min(argc, 1), argv + argc);
+  const std::string_view subcommand = argc > 1 ? argv[1] : "";
   // It may name the admin.conf of a directory that was moved or lost.
-  if (const char* config = std::getenv("CANTLE_CONFIG"); config != nullptr && !arguments.empty() &&
-                                                         (arguments[0] == "setup" || arguments[0] == "deploy") &&
-                                                         ::access(config, F_OK) != 0)
+  const char* config = std::getenv("CANTLE_CONFIG");
+  if (config != nullptr && (subcommand == "setup" || subcommand == "deploy") && ::access(config, F_OK) != 0)
     ::unsetenv("CANTLE_CONFIG");
-  daemon::continue_after_closed_output();
-  cli::App app("Create certificates, and set up and deploy the hosts of a cantle cluster.");
-  cli::act_as(app, "zkctl", argv);
   SharedFlags flags;
-  add_shared_flags(app, flags);
+  daemon::Program app("Create certificates, and set up and deploy the hosts of a cantle cluster.", flags.global,
+                      "warn");
+  cli::act_as(app, "zkctl", argv);
+  daemon::add_admin_flags(app, flags.global);
   add_site_commands(app, flags);
-  return daemon::run(app, argc, argv, flags.global, [&]() -> base::Result<int> {
+  return app.run(argc, argv, [&]() -> base::Result<int> {
     const auto& command = *app.get_subcommands().front();
     if (command.get_name() == "deploy") return deploy::run_deploy(flags.global, flags.deploy);
     if (command.get_name() == "setup") {
       if (flags.setup.undo && command.parse_order().size() > 2)
         return base::fail(base::Code::usage, "--undo takes no hosts or other changes");
-      ignore_other_cluster(app, arguments, flags.setup, flags.global);
+      ignore_other_cluster(app, flags.setup, flags.global);
       return setup::write_setup(flags.global, flags.setup);
     }
     if (command.got_subcommand("ca")) return setup::cert_ca(flags.global, flags.cert);

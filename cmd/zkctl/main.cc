@@ -10,13 +10,13 @@
 #include "cmd/zkctl/storage.h"
 #include "cmd/zkctl/undrop/command.h"
 #include "cmd/zkctl/verbs.h"
+#include "lib/common/daemon/program.h"
 #include "lib/common/daemon/access/access_control.h"
 #include "lib/common/daemon/cli/app.h"
 #include "lib/common/daemon/cli/deferred.h"
 #include "lib/common/daemon/cli/escaped_keys.h"
 #include "lib/common/daemon/help.h"
 #include "lib/common/daemon/interrupt.h"
-#include "lib/common/daemon/output_stream.h"
 #include "lib/common/model/map/table_options.h"
 #include "lib/control/zkctl/command_line.h"
 
@@ -400,10 +400,9 @@ void describe(cli::App& app) {
 }  // namespace
 
 int main(int argc, char** argv) {
-  daemon::continue_after_closed_output();
-  cli::App app("Set up, inspect and repair a cantle cluster through its coordination service.");
   SharedFlags shared;
-  add_shared_flags(app, shared);
+  daemon::Program app("Set up, inspect and repair a cantle cluster through its coordination service.", shared.global, "warn");
+  daemon::add_admin_flags(app, shared.global);
   Tool tool(shared.global);
   AllFlags flags;
   Verbs verbs(app, tool);
@@ -424,7 +423,7 @@ int main(int argc, char** argv) {
   cli::delegate(app, "cert setup deploy", "zkctl-site");
   cli::defer(app, "init tree ls cat set", [&] { add_znode_verbs(app, verbs, flags); });
   cli::defer(app, "", [&] { describe(app); });
-  return daemon::run(app, argc, argv, shared.global, [&]() -> base::Result<int> {
+  return app.run(argc, argv, [&]() -> base::Result<int> {
     TRY(cli::refuse_escaped_binary(cli::suspect_key().text));
     if (app.got_subcommand("fsck")) daemon::set_interrupt_note("the check is incomplete");
     if (app.got_subcommand("recover") || app.got_subcommand("rebuild") ||

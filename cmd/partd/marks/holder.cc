@@ -22,7 +22,7 @@ constexpr size_t kFenceRecordBytes = 64;  // without its key
 namespace {
 
 // The delay tells the coordinator that a leader has refused, as opposed to a connection.
-base::Status refuse(std::string text) {
+base::Status refuse_mark(std::string text) {
   base::Error error(Code::overloaded, std::move(text));
   error.retry_after_ms = kMarkRetryMs;
   return base::fail(std::move(error));
@@ -101,7 +101,7 @@ base::Status Holder::check_large_locks(const std::vector<model::PartitionId>& pa
   for (size_t i = 0; i < ranges.size(); i++)
     if (i == 0 || ranges[i].table != ranges[i - 1].table)
       transactions_.waiting_marks().tried(ranges[i].table, blocked, loop_.now(), now_ms);
-  return blocked ? refuse("a large transaction is in progress") : base::ok();
+  return blocked ? refuse_mark("a large transaction is in progress") : base::ok();
 }
 
 base::Status Holder::admit(const model::MarkRequest& request, const std::string& principal) {
@@ -112,9 +112,10 @@ base::Status Holder::admit(const model::MarkRequest& request, const std::string&
   for (const auto& [id, attempt] : attempts_)
     for (const auto& busy : attempt.request.tables)
       for (const auto& table : request.tables)
-        if (table.uuid == busy.uuid) return refuse("another mark of table " + table.name + " is being taken; retry");
+        if (table.uuid == busy.uuid)
+          return refuse_mark("another mark of table " + table.name + " is being taken; retry");
   if (!budget_.admit(loop_.now(), waited))
-    return refuse("marks have paused this server for a quarter of the time; take fewer");
+    return refuse_mark("marks have paused this server for a quarter of the time; take fewer");
   return base::ok();
 }
 

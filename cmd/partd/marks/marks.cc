@@ -22,7 +22,7 @@ namespace {
 constexpr base::Duration kStepGrace = std::chrono::milliseconds(100);
 constexpr size_t kQueuedReadersMax = 16384;
 
-void answer(const rpc::Responder& responder, const base::Result<model::Mark>& mark) {
+void reply_with_mark(const rpc::Responder& responder, const base::Result<model::Mark>& mark) {
   mark ? responder.ok(wire::encode(*mark)) : responder.fail(mark.error());
 }
 
@@ -30,11 +30,11 @@ Holder::Done answer_to(const model::MarkRequest& request, const rpc::Responder& 
   return [responder, shift = !request.tables.front().timeline](base::Result<model::Mark> mark) {
     if (mark && shift)
       for (auto& range : mark->ranges) range.end.lsn = shift_lsn(range.end.epoch, range.end.lsn);
-    answer(responder, mark);
+    reply_with_mark(responder, mark);
   };
 }
 
-base::Status check_request(const model::MarkRequest& request, const rpc::Caller& caller) {
+base::Status check_mark_request(const model::MarkRequest& request, const rpc::Caller& caller) {
   if ((request.fence != 0 && request.tables.empty()) || (request.snapshots && request.tables.size() != 1))
     return base::fail(Code::invalid, "a fence needs at least one table, and snapshots need exactly one");
   std::set<std::string_view> names;
@@ -102,12 +102,12 @@ void Marks::report(model::StatusReply& status) const {
 
 base::Status Marks::take(const rpc::Call& call, const rpc::Responder& responder) {
   TRY_ASSIGN(auto request, wire::decode<model::MarkRequest>(call.params));
-  TRY(check_request(request, call.caller));
+  TRY(check_mark_request(request, call.caller));
   if ((call.method == kRpc.fence) != (request.fence != 0))
     return base::fail(Code::invalid, "the field 'fence' is required by the method fence, and not allowed in mark");
   if (request.tables.empty()) {
     const proto::health::Now now{loop_.now(), loop_.wall_ms()};
-    answer(responder, model::Mark{clock_.time(now).value_or(now.wall)});
+    reply_with_mark(responder, model::Mark{clock_.time(now).value_or(now.wall)});
     return base::ok();
   }
   request.sharers.reset();
@@ -205,7 +205,7 @@ void Marks::send(const std::shared_ptr<Taking>& taking, const std::vector<proto:
 base::Status Marks::step(const rpc::Call& call, const rpc::Responder& responder) {
   TRY_ASSIGN(const auto request, wire::decode<model::MarkStepRequest>(call.params));
   holder_.step(
-      request, [responder](const base::Result<model::Mark>& mark) { answer(responder, mark); },
+      request, [responder](const base::Result<model::Mark>& mark) { reply_with_mark(responder, mark); },
       original_principal(call));
   return base::ok();
 }

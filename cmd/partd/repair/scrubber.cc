@@ -12,7 +12,7 @@ namespace {
 constexpr std::string_view kPath = "scrub";
 constexpr size_t kFileBytes = 1024, kHeadBytes = 8;  // CRC-32C and length of the encoded position; zeros follow it
 constexpr base::Duration kSaveEvery = std::chrono::seconds(1);
-constexpr base::Duration kSettle = std::chrono::seconds(10);
+constexpr base::Duration kScrubSettle = std::chrono::seconds(10);
 constexpr base::Duration kScrubMeasureEvery = std::chrono::minutes(10);
 constexpr base::Duration kScrubSampleEvery = std::chrono::milliseconds(250);
 
@@ -78,7 +78,7 @@ void Scrubber::next_page() {
     schedule_.begin_pass(std::move(partitions));
   }
   const auto& at = schedule_.position();
-  checker_.check({at.partition, at.key, model::RepairMode::repair}, kScrubPage, kSettle,
+  checker_.check({at.partition, at.key, model::RepairMode::repair}, kScrubPage, kScrubSettle,
                  [this](const auto& reply) { checked(reply); });
 }
 

@@ -39,7 +39,7 @@ bool joins_queue(const model::TxnRequest& request) {
          std::ranges::none_of(request.ops, model::is_check, &model::TxnOp::op);
 }
 
-base::Status check_request(const model::TxnRequest& request) {
+base::Status check_txn_request(const model::TxnRequest& request) {
   TRY(model::check_txn(request.ops));
   TRY(wire::check_series(request.client.value_or(0), request.series.value_or(0), request.series_low.value_or(0)));
   if (request.reservation) TRY(proto::quorum::check_reservation(*request.reservation));
@@ -56,7 +56,7 @@ base::Status check_piece(const model::TxnRequest& request) {
     return base::fail(Code::invalid, "a piece needs an upload ID, and an index below its count");
   if (takes_reservation(request) || request.partial == true)
     return base::fail(Code::invalid, "a large transaction takes neither partial nor a reservation's hold_ms");
-  return check_request(request);
+  return check_txn_request(request);
 }
 
 base::Status bind_table(const model::Metadata& map, std::span<model::TxnOp> ops) {
@@ -250,7 +250,8 @@ void Coordinators::receive(std::string_view params, const rpc::Responder& respon
   if (txn->piece.has_value() != is_piece)
     return responder.fail(
         {Code::invalid, "the field 'piece' is required by the method txn.add, and not allowed in txn"});
-  if (const auto valid = (is_piece ? check_piece : check_request)(*txn); !valid) return responder.fail(valid.error());
+  if (const auto valid = (is_piece ? check_piece : check_txn_request)(*txn); !valid)
+    return responder.fail(valid.error());
   if (waited != kWaitedForAll && waits_for_map(*txn, params, responder, waited)) return;
   const auto guarded = check_redis_txn(*txn, params, parts_.tables);
   if (!guarded) return responder.fail(guarded.error());

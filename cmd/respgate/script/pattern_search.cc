@@ -8,7 +8,7 @@ namespace cantle::respgate {
 
 namespace {
 
-constexpr size_t kBytesPerStep = 8;
+constexpr size_t kSearchedBytesPerStep = 8;
 
 // Whether %name matches the character.
 bool in_class(unsigned char c, unsigned char name) {
@@ -74,7 +74,7 @@ void PatternSearch::find_all(int64_t count, size_t replacement_bytes) {
 }
 
 bool PatternSearch::spend(size_t bytes) {
-  steps_ += 1 + (bytes / kBytesPerStep);
+  steps_ += 1 + (bytes / kSearchedBytesPerStep);
   return steps_ <= steps_max_;
 }
 

@@ -8,7 +8,7 @@ namespace cantle::respgate {
 
 namespace {
 
-size_t cached_bytes(const Script& script) { return script.bytecode.size() + 320; }
+size_t script_bytes(const Script& script) { return script.bytecode.size() + 320; }
 
 }  // namespace
 
@@ -16,7 +16,7 @@ void ScriptLru::insert(const ScriptPtr& script, const std::string& principal) {
   auto& own = shares_[principal];
   if (const auto found = own.index.find(script->digest); found != own.index.end())
     return own.scripts.splice(own.scripts.begin(), own.scripts, found->second);
-  const size_t added = cached_bytes(*script);
+  const size_t added = script_bytes(*script);
   while (bytes_ > 0 && bytes_ + added > bytes_max_) evict();
   bytes_ += added;
   own.bytes += added;
@@ -27,8 +27,8 @@ void ScriptLru::insert(const ScriptPtr& script, const std::string& principal) {
 void ScriptLru::evict() {
   auto& largest = std::ranges::max_element(shares_, {}, [](const auto& entry) { return entry.second.bytes; })->second;
   const auto& oldest = *largest.scripts.back();
-  bytes_ -= cached_bytes(oldest);
-  largest.bytes -= cached_bytes(oldest);
+  bytes_ -= script_bytes(oldest);
+  largest.bytes -= script_bytes(oldest);
   largest.index.erase(oldest.digest);
   largest.scripts.pop_back();
 }

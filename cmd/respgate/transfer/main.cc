@@ -5,20 +5,18 @@
 
 #include "cmd/respgate/command_line.h"
 #include "lib/common/daemon/cli/deferred.h"
-#include "lib/common/daemon/cli/option_source.h"
-#include "lib/common/daemon/output_stream.h"
+#include "lib/common/daemon/program.h"
 
 int main(int argc, char** argv) {
   using namespace cantle;
-  daemon::continue_after_closed_output();
-  cli::App app("Copy keys between Redis and a cantle gateway.");
-  cli::act_as(app, "respgate", argv);
   respgate::CommandLine flags;
+  daemon::Program app("Copy keys between Redis and a cantle gateway.", flags.global);
+  cli::act_as(app, "respgate", argv);
   respgate::add_shared_flags(app, flags);
   respgate::add_transfer_commands(app, flags);
-  return daemon::run(app, argc, argv, flags.global, [&]() -> base::Result<int> {
+  return app.run(argc, argv, [&]() -> base::Result<int> {
     const auto on_command_line = [&](const std::string& name) {
-      return daemon::source_of(*app.get_option(name), {argv + 1, argv + argc}) == daemon::Source::command_line;
+      return app.source(name) == daemon::Source::command_line;
     };
     for (const std::string name : {"--table", "--listen", "--endpoints", "--coord", "--cluster"})
       if (on_command_line(name))

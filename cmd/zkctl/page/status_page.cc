@@ -155,8 +155,8 @@ Html operations_section(const Overview& o) {
 }
 
 // What the servers report about their replicas.
-struct Reports {
-  explicit Reports(const Overview& o) {
+struct ReplicaReports {
+  explicit ReplicaReports(const Overview& o) {
     for (const auto& condition : o.conditions) with_condition.insert(condition.problem.partition);
     for (const auto& [id, status] : o.partds) {
       if (!status) continue;
@@ -180,7 +180,8 @@ struct PartitionRow {
   Number lag, records, bytes;  // the largest that a replica reports
 };
 
-std::pair<Tone, std::string> partition_state(const model::Partition& p, const Reach& reach, const Reports& reports) {
+std::pair<Tone, std::string> partition_state(const model::Partition& p, const Reach& reach,
+                                             const ReplicaReports& reports) {
   if (reach.none()) return {Tone::bad, "unavailable"};
   if (reach.below_majority()) return {Tone::bad, reach.lacks_only_leader() ? "no leader" : "no majority"};
   if (reach.missing > 0) return {Tone::warn, "short of replicas"};
@@ -190,7 +191,7 @@ std::pair<Tone, std::string> partition_state(const model::Partition& p, const Re
   return {Tone::good, "healthy"};
 }
 
-PartitionRow partition_row(const model::Partition& p, const Reach& reach, const Reports& reports) {
+PartitionRow partition_row(const model::Partition& p, const Reach& reach, const ReplicaReports& reports) {
   PartitionRow row;
   row.partition = &p;
   std::tie(row.tone, row.state) = partition_state(p, reach, reports);
@@ -236,7 +237,7 @@ Html partition_list(const model::Metadata& map, std::vector<PartitionRow> rows, 
          (healthy && rows.size() > kExpandedRowsMax ? tag("details", list) : tag("details", list, {{"open", ""}}));
 }
 
-Html table_section(const TableSummary& t, const Reports& reports) {
+Html table_section(const TableSummary& t, const ReplicaReports& reports) {
   const std::string state = table_state(t);
   const auto tone = state == "healthy" || state == "standby" ? Tone::good
                     : state == "dropped"                     ? Tone::busy
@@ -252,7 +253,7 @@ Html table_section(const TableSummary& t, const Reports& reports) {
   return section(title, tag("p", facts) + partition_list(*t.map, std::move(rows), tone == Tone::good));
 }
 
-Html totals(const Overview& o, const Reports& reports) {
+Html totals(const Overview& o, const ReplicaReports& reports) {
   uint64_t live = 0, partitions = 0, with_majority = 0;
   for (const auto& [id, node] : o.nodes) live += std::string_view(server_state(o, node)) == "live" ? 1 : 0;
   for (const auto& t : o.tables) {
@@ -272,7 +273,7 @@ Html totals(const Overview& o, const Reports& reports) {
 }  // namespace
 
 std::string status_page(const Overview& overview, const std::string& cluster, base::WallMs now) {
-  const Reports reports(overview);
+  const ReplicaReports reports(overview);
   size_t problems = 0;
   for (const auto& [host, causes] : group_problems(overview)) problems += causes.size();
   const auto verdict = problems == 0 ? "healthy" : number_text(problems) + (problems == 1 ? " problem" : " problems");

@@ -170,7 +170,7 @@ Contents contents_of(const CLI::App& app) {
 }
 
 // Removes the least needed descriptions. Returns false if there are none left to remove.
-bool shorten(Contents& contents) {
+bool shorten_help(Contents& contents) {
   auto& groups = contents.options;
   const bool common = groups.empty() || groups.back().first == kCommonTitle;
   if (common && contents.named_subcommand_groups + 1 < contents.subcommands.size()) {
@@ -202,7 +202,7 @@ class HelpPage final : public CLI::Formatter {
   std::string text(const CLI::App& app, const std::string& name) const {
     auto contents = contents_of(app);
     auto page = lay_out(app, name, contents);
-    while (!complete_ && std::ranges::count(page, '\n') > kHelpLinesMax && shorten(contents))
+    while (!complete_ && std::ranges::count(page, '\n') > kHelpLinesMax && shorten_help(contents))
       page = lay_out(app, name, contents);
     return page;
   }

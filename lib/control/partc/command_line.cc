@@ -1,7 +1,6 @@
 #include "lib/control/partc/command_line.h"
 
 #include "lib/common/daemon/cli/deferred.h"
-#include "lib/common/daemon/cli/option_source.h"
 #include "lib/common/daemon/help.h"
 
 namespace cantle::partc {
@@ -154,11 +153,8 @@ void add_backup_verbs(cli::App& app, SharedFlags& f) {
 }  // namespace
 
 void add_shared_flags(cli::App& app, SharedFlags& f) {
-  f.global.log_level = "warn";  // an interactive command reports its outcome itself
-  daemon::add_global_flags(app, f.global);
   app.add_option("--endpoints", f.endpoints, "Comma-separated partd addresses to use instead of --coord")
       ->allow_extra_args(false);
-  app.require_subcommand(1);  // exactly one, so that a table may have the name of a subcommand
   // Global, so that cantle.conf can set it.
   app.add_option_function<uint32_t>(
          "--backup-range-mib", [&f](uint32_t mib) { f.backup.range_mib = f.archive.range_mib = mib; },
@@ -173,10 +169,8 @@ void add_backup_commands(cli::App& app, SharedFlags& f) {
   cli::defer(app, "mirror", [&] { add_mirror_verbs(app, f.mirror); });
 }
 
-base::Status apply_endpoints(Tool& tool, const cli::App& app, const SharedFlags& f,
-                             const std::vector<std::string>& arguments) {
-  const auto source = [&](const char* name) { return daemon::source_of(*app.get_option(name), arguments); };
-  if (f.endpoints.empty() || source("--endpoints") < source("--coord")) return base::ok();
+base::Status apply_endpoints(Tool& tool, const daemon::Program& app, const SharedFlags& f) {
+  if (f.endpoints.empty() || app.source("--endpoints") < app.source("--coord")) return base::ok();
   return tool.use_endpoints(f.endpoints, app.count("--cluster") > 0 ? f.global.cluster : "");
 }
 

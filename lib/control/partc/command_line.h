@@ -1,4 +1,4 @@
-// The part of partc's command line that partc-backup also parses: the global flags, and the subcommands backup,
+// The part of partc's command line that partc-backup also parses: its own global flags, and the subcommands backup,
 // restore, archive and mirror.
 #pragma once
 
@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "lib/common/daemon/cli/app.h"
+#include "lib/common/daemon/program.h"
 #include "lib/control/partc/tool.h"
 
 namespace cantle::partc {
@@ -82,8 +82,7 @@ struct SharedFlags {
 void add_shared_flags(cli::App& app, SharedFlags& flags);
 void add_backup_commands(cli::App& app, SharedFlags& flags);
 // Gives --endpoints to the tool, unless --coord comes from a source of higher precedence.
-base::Status apply_endpoints(Tool& tool, const cli::App& app, const SharedFlags& flags,
-                             const std::vector<std::string>& arguments);
+base::Status apply_endpoints(Tool& tool, const daemon::Program& app, const SharedFlags& flags);
 
 void add_table(cli::App* sub, CommonFlags& flags);
 void add_timeout(cli::App* sub, CommonFlags& flags, const char* preset);

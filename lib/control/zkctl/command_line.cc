@@ -102,13 +102,6 @@ cli::App* add_deploy_verb(cli::App& app, deploy::DeployFlags& f) {
 
 }  // namespace
 
-void add_shared_flags(cli::App& app, SharedFlags& f) {
-  f.global.log_level = "warn";  // an interactive command reports its outcome itself
-  daemon::add_global_flags(app, f.global);
-  daemon::add_admin_flags(app, f.global);
-  app.require_subcommand(1);  // exactly one, so that a table may have the name of a subcommand
-}
-
 void add_site_commands(cli::App& app, SharedFlags& f) {
   // These open no connection themselves, and must work while the configured certificate is missing or expired.
   for (auto* sub : {add_cert_verbs(app, f.cert), add_setup_verb(app, f.setup), add_deploy_verb(app, f.deploy)})

@@ -60,7 +60,6 @@ struct SharedFlags {
   deploy::DeployFlags deploy;
 };
 
-void add_shared_flags(cli::App& app, SharedFlags& flags);
 void add_site_commands(cli::App& app, SharedFlags& flags);
 
 std::vector<std::string> split_list(const std::string& text);  // "a,b , c"

@@ -33,8 +33,8 @@ const TombstoneRuns::Ranges* runs_of(const ScanPlan& plan, size_t part) {
 }
 
 // The newer half's and the older half's entries of one part, merged.
-OverlayRows take(const OverlaySnapshot& overlay, const Part& part, const ScanRange& range,
-                 const TombstoneRuns::Ranges* runs) {
+OverlayRows overlay_rows_of(const OverlaySnapshot& overlay, const Part& part, const ScanRange& range,
+                            const TombstoneRuns::Ranges* runs) {
   OverlayRows out;
   if (overlay.active->empty() && !overlay.sealed) return out;
   std::vector<Half::Walk> walks;
@@ -260,7 +260,7 @@ void collect(ScanPlan& plan, const Overlay& overlay) {
 
 void collect(ScanPlan& plan, const OverlaySnapshot& overlay) {
   for (size_t i = 0; i < plan.parts.size(); i++)
-    plan.overlay.push_back(take(overlay, plan.parts[i], plan.range, runs_of(plan, i)));
+    plan.overlay.push_back(overlay_rows_of(overlay, plan.parts[i], plan.range, runs_of(plan, i)));
   plan.held.push_back(overlay.active);
   if (overlay.sealed) plan.held.push_back(overlay.sealed);
 }
