@@ -50,8 +50,8 @@ CXXFLAGS := $(STANDARD) -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wno-sign
   -ffunction-sections
 # Debian's Abseil includes <ciso646>, which has a #warning.
 CXXFLAGS += -Wno-cpp
-# Collecting garbage less often makes g++ faster and does not change its output.
-CXXFLAGS += --param=ggc-min-heapsize=1048576
+# Collecting garbage less often makes g++ faster and does not change its output. The first collection is at 1.5 GiB.
+CXXFLAGS += --param=ggc-min-heapsize=1048576 --param=ggc-min-expand=50
 export CCACHE_IGNOREOPTIONS := --param=ggc-*
 # Huge pages and larger malloc caches make g++ faster.
 COMPILER_ENV := GLIBC_TUNABLES=glibc.malloc.hugetlb=1:glibc.malloc.tcache_count=1000:glibc.malloc.trim_threshold=1073741824
@@ -199,7 +199,8 @@ STATIC_LIBS := $(filter -labsl_%,$(ABSL_LIBS))
 prefer_static = $(or $(wildcard $(patsubst -l%,$(ARCHIVE_DIR)lib%.a,$(filter $(STATIC_LIBS),$(1)))),$(1))
 # nostart-stop-gc keeps the section that lists the crash points.
 $(BINARIES:%=$(B)/bin/%): private LDLIBS := -Wl,--gc-sections,-z,nostart-stop-gc $(foreach l,$(LDLIBS),$(call prefer_static,$(l)))
-$(TOOLS): private LDLIBS += -static-libstdc++ -static-libgcc
+# The static C++ library brings 13 MB of debug information.
+$(TOOLS): private LDLIBS += -static-libstdc++ -static-libgcc $(if $(LINE_INFO),,-Wl$(comma)--strip-debug)
 endif
 # Lua is static because cmd/respgate/script/string_table.cc replaces one of its internal functions.
 RESPGATE_LIBS := -llua5.1-cjson -llua5.1-bitop -l:liblua5.1.a -Wl,--wrap=luaS_newlstr -llzf

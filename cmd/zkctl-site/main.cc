@@ -10,6 +10,7 @@
 #include "cmd/zkctl-site/setup/commands.h"
 #include "cmd/zkctl-site/setup/site.h"
 #include "lib/common/coord/zookeeper/zk_hosts.h"
+#include "lib/common/daemon/access/access_control.h"
 #include "lib/common/daemon/cli/deferred.h"
 #include "lib/common/daemon/program.h"
 

@@ -13,7 +13,8 @@ override() { printf '%s\n' '[Service]' "${@:2}" | install -D -m 644 /dev/stdin "
 
 apt-get -qq install --no-install-recommends ./*.deb openssl rclone
 ldconfig -p | grep libcantle.so.1
-[ "$(ldd -r /usr/lib/*/libcantle.so /usr/bin/{partd,respgate,zkctl} | grep -cE 'not found|undefined')" = 0 ]
+ldd -r /usr/lib/*/libcantle.so /usr/bin/{partd,partc-backup,respgate,respgate-transfer,zkctl,zkctl-site} >libraries
+[ "$(grep -cE 'not found|undefined' libraries)" = 0 ]
 python3 -c 'import cantle, ssl'
 echo "ok: the packages install"
 

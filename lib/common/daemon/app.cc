@@ -269,6 +269,9 @@ int run(CLI::App& app, int argc, char** argv, GlobalFlags& flags, const Body& bo
     cli::add_remaining_subcommands(app);  // the error may list them
     return refuse(parse_failure(error, app, arguments, *file, flags));
   }
+  // The value of a list, as in `--host -h`, can have looked like a request for help.
+  for (const auto* sub : app.get_subcommands())
+    if (const auto started = cli::exec_subprogram(app, sub->get_name(), argv); !started) return refuse(started.error());
   if (auto* config = app.get_config_ptr(); config != nullptr && config->count() > 0)
     flags.config = config->as<std::string>();
   if (crash_points) {

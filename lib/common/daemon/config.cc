@@ -104,8 +104,7 @@ std::vector<CLI::ConfigItem> ConfigFile::from_config(std::istream& input) const 
     else if (std::ranges::count(kPrograms, section) != 0)
       continue;
     // A subprogram does not know the program's other subcommands, so it cannot check their sections.
-    if (section == program_ && !setting.sections.empty() && cli::is_subprogram(app_) &&
-        !has_subcommand(app_, setting.sections.front()))
+    if (!setting.sections.empty() && cli::is_subprogram(app_) && !has_subcommand(app_, setting.sections.front()))
       continue;
     if (const auto* option = option_of(setting)) add_setting(section == program_ ? own : shared, *option, setting);
   }

@@ -16,6 +16,8 @@ sandbox() { sed -n '/^NoNewPrivileges/,/^SystemCallErrorNumber/p' "$1"; }
     diff <(sandbox "$model") <(sandbox "$unit")
     nm -Du "$CANTLE_BIN/$(grep -oP '^ExecStart=@PREFIX@/bin/\K\w+' "$unit")" | grep -oP ' U \K\w+' >>used
   done
+  # The backup, archive and mirror units start partc, which executes this program.
+  nm -Du "$CANTLE_BIN/partc-backup" | grep -oP ' U \K\w+' >>used
   grep -rhoP '\b(SYS|__NR)_\K[a-z_0-9]+' "$ROOT"/{cmd,lib} >>used
   grep -qx mincore used
   # Only root changes owners. The others are library functions with the names of obsolete system calls.

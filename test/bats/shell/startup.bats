@@ -60,6 +60,9 @@ allocations() {
   run -78 partc config
   run -64 respgate -c /dev/null --table import export file
   assert_output --partial 'respgate: --table applies only to run'
+  run -0 zkctl -c <(printf '[table.create]\nreplicas = 1\n') cert list --dir certs
+  run -64 zkctl -c /dev/null cert issue db1 --dir certs --valid soon --host -h
+  assert_output --partial soon
 }
 
 @test "a subprogram must be beside its program, but help and other subcommands work without it" {

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "cmd/partd/engine/index/readers.h"
 #include "cmd/partd/engine/log/quorum_logs.h"
 #include "cmd/partd/engine/replicas.h"
 #include "lib/common/base/check.h"
