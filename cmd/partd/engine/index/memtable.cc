@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "cmd/partd/engine/index/readers.h"
 #include "lib/common/base/check.h"
 #include "lib/common/model/fence.h"
 #include "lib/common/wire/block.h"
